@@ -8,7 +8,6 @@ mod deadlines;
 mod fields;
 pub mod group;
 mod interface;
-mod pattern;
 mod prelude;
 pub mod records;
 pub mod share;

@@ -18,7 +18,7 @@ pub(crate) use retrial_protocol::{
     message::text,
 };
 pub(crate) use retrial_types::{
-    GenerationId, GroupId, LeaderEpoch, MemberId, Offset, ProducerEpoch, ProducerId,
+    GenerationId, GroupId, LeaderEpoch, MemberId, Offset, Pattern, ProducerEpoch, ProducerId,
     ProducerIdAndEpoch, SortedMap, SortedSet, Timestamp, TopicName, TopicPartition,
     TransactionalId,
 };

@@ -5,6 +5,7 @@
 
 mod ids;
 mod nodes;
+mod pattern;
 mod sorted_map;
 mod sorted_set;
 mod time;
@@ -15,6 +16,7 @@ pub use ids::{
     TransactionResult, TransactionalId, by_topic, partitions_by_topic,
 };
 pub use nodes::{FIRST_CONTROLLER, node_id, node_name};
+pub use pattern::Pattern;
 pub use sorted_map::{Entry, SortedMap};
 pub use sorted_set::SortedSet;
 pub use time::Timestamp;

@@ -65,7 +65,8 @@ pub(super) fn claims(plan: &Plan, doomed: &[&str]) -> Vec<Expectation> {
     }
     for (name, group) in &plan.groups {
         claims.push((Guarantee::GroupSettles, name));
-        if group.topics.iter().all(|topic| writers(plan, topic).count() == 0) {
+        let topics = plan.topics_of(group);
+        if topics.iter().all(|topic| writers(plan, topic).count() == 0) {
             continue;
         }
         let commits_first = group.app.steps.get(1) == Some(&LoopStep::Commit);
@@ -79,7 +80,7 @@ pub(super) fn claims(plan: &Plan, doomed: &[&str]) -> Vec<Expectation> {
                 claims.push((Guarantee::LagDrains, name));
             }
             // A retry that is not recognised gets another offset, so that an upsert does not replace its effect.
-            let single = group.topics.iter().all(|topic| writers(plan, topic).all(never_doubles));
+            let single = topics.iter().all(|topic| writers(plan, topic).all(never_doubles));
             match group.app.effect {
                 EffectKind::Upsert if single => claims.push((Guarantee::EffectExactlyOnce, name)),
                 EffectKind::Upsert => claims.push((Guarantee::EffectAtLeastOnce, name)),

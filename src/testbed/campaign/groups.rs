@@ -1,7 +1,8 @@
 //! Draws groups whose members join, leave, die, pause and come back, while coordinators move and topics grow.
 //!
-//! A group has any protocol, assignor and client library, and may be deployed from one protocol to the other. Each trial
-//! begins with one restart in a stable group, before all faults.
+//! A group has any protocol, assignor and client library, and may be deployed from one protocol to the other. Some
+//! subscribe by a regular expression, which also matches a topic that appears among the faults. Each trial begins with one
+//! restart in a stable group, before all faults.
 
 use proptest::{collection::vec, prelude::*, sample::select};
 use retrial_checker::CoverageGoal::*;
@@ -30,12 +31,16 @@ pub const GROUPS: Campaign = Campaign {
         RevocationAwaited,
         ProtocolsMixed,
         AddedPartitionAssigned,
+        NewTopicAssigned,
         SessionExpired,
         PollTimeout,
     ],
 };
 
 const GROUP: &str = "billing";
+/// The topic that a step creates, and the regular expression that matches it and the first one.
+const NEW_TOPIC: &str = "orders-abroad";
+const PATTERN: &str = "orders(-.*)?";
 /// The restart in a stable group.
 const RESTART_MS: u64 = 7_000;
 /// The first and the last moment of a fault.
@@ -86,15 +91,24 @@ struct Flavour {
     /// The protocol to which a rolling deployment takes the members.
     deployed: Option<Protocol>,
     is_static: bool,
+    has_pattern: bool,
 }
 
 impl Flavour {
-    /// False if a topic grows under a classic group of static members. Its leader misses that if it returns meanwhile.
-    fn survives(self, fault: &Drawn) -> bool {
+    /// True for a classic group of static members. Its leader misses new partitions if it returns meanwhile: it skips the
+    /// assignment, and takes the metadata of now for that of the last one (`ConsumerCoordinator.onLeaderElected`).
+    fn may_miss_partitions(self) -> bool {
         let mut protocols = self.deployed.into_iter().chain([self.protocol]);
-        !(self.is_static
-            && protocols.any(|protocol| matches!(protocol, Protocol::Classic(_)))
-            && matches!(fault, Drawn::Once(Action::AddPartitions { .. })))
+        self.is_static && protocols.any(|protocol| matches!(protocol, Protocol::Classic(_)))
+    }
+
+    fn survives(self, fault: &Drawn) -> bool {
+        !(self.may_miss_partitions() && matches!(fault, Drawn::Once(Action::AddPartitions { .. })))
+    }
+
+    /// True if the group reads a topic that appears. kafkajs looks for topics only when it starts.
+    fn finds_topics(self) -> bool {
+        self.has_pattern && self.client != ClientLibrary::Kafkajs && !self.may_miss_partitions()
     }
 
     /// True if the coordinator may refuse a member for good: its instance id is taken, or its group is a classic one again.
@@ -118,10 +132,13 @@ fn flavour() -> impl Strategy<Value = Flavour> {
         2 => (modern.clone(), common.clone(), consumer.clone().prop_map(Some)),
         2 => (modern, consumer, common.prop_map(Some)),
     ];
-    (kinds, 0..3u8).prop_map(|((client, protocol, deployed), third)| {
-        // kafkajs has no static members.
-        Flavour { client, protocol, deployed, is_static: third == 0 && client != Kafkajs }
-    })
+    (kinds, 0..3u8, prop::bool::weighted(0.3)).prop_map(
+        |((client, protocol, deployed), third, has_pattern)| {
+            // kafkajs has no static members.
+            let is_static = third == 0 && client != Kafkajs;
+            Flavour { client, protocol, deployed, is_static, has_pattern }
+        },
+    )
 }
 
 prop_compose! {
@@ -151,7 +168,8 @@ prop_compose! {
         let restart_after = flavour.needs_supervisor().then_some(Span::from_millis(1_000));
         let on_error = if restart_after.is_some() { OnError::Crash } else { OnError::PollAgain };
         GroupPlan {
-            topics: vec![topic_name(0)],
+            topics: if flavour.has_pattern { Vec::new() } else { vec![topic_name(0)] },
+            pattern: flavour.has_pattern.then(|| PATTERN.into()),
             members: (1..=members).map(|number| format!("{GROUP}/{number}")).collect(),
             client: flavour.client,
             app: App { steps, process, on_error, restart_after, ..App::default() },
@@ -166,27 +184,32 @@ fn plans() -> impl Strategy<Value = Plan> {
     groups.prop_flat_map(|(flavour, group, partitions)| {
         let faults = vec((moment(), fault(&group, partitions), span(50..=LONGEST_MS)), 1..=8);
         let moments = vec(moment(), group.members.len());
-        (faults, moments, any::<bool>()).prop_map(move |(faults, moments, has_twin)| {
-            let mut plan = assemble(group.clone(), partitions);
-            let mut drawn = vec![once(
-                Span::from_millis(RESTART_MS),
-                deploy(&group.members[0], ConfigMap::new()),
-            )];
-            drawn.extend(faults.into_iter().filter(|(_, fault, _)| flavour.survives(fault)));
-            if let Some(protocol) = flavour.deployed {
-                let rolled = group.members.iter().zip(&moments);
-                drawn.extend(
-                    rolled.map(|(member, at)| once(*at, deploy(member, protocol.settings()))),
-                );
-            }
-            plan.steps = steps(drawn);
-            let has_twin = has_twin && flavour.is_static && !flavour.needs_supervisor();
-            if has_twin {
-                add_twin(&mut plan, moments[0]);
-            }
-            plan.expectations = promises(&plan, flavour, has_twin);
-            plan
-        })
+        (faults, moments, any::<bool>(), moment()).prop_map(
+            move |(faults, moments, has_twin, appears)| {
+                let mut plan = assemble(group.clone(), partitions);
+                let mut drawn = vec![once(
+                    Span::from_millis(RESTART_MS),
+                    deploy(&group.members[0], ConfigMap::new()),
+                )];
+                drawn.extend(faults.into_iter().filter(|(_, fault, _)| flavour.survives(fault)));
+                if let Some(protocol) = flavour.deployed {
+                    let rolled = group.members.iter().zip(&moments);
+                    drawn.extend(
+                        rolled.map(|(member, at)| once(*at, deploy(member, protocol.settings()))),
+                    );
+                }
+                if flavour.finds_topics() {
+                    drawn.push(once(appears, add_topic(&mut plan, appears)));
+                }
+                plan.steps = steps(drawn);
+                let has_twin = has_twin && flavour.is_static && !flavour.needs_supervisor();
+                if has_twin {
+                    add_twin(&mut plan, moments[0]);
+                }
+                plan.expectations = promises(&plan, flavour, has_twin);
+                plan
+            },
+        )
     })
 }
 
@@ -218,6 +241,20 @@ fn assemble(group: GroupPlan, partitions: u32) -> Plan {
         groups: [(GROUP.to_owned(), group)].into(),
         ..blank("a drawn group", cluster(3, Controllers::usual(3), settings), LOAD_MS, LATENCY_MS)
     }
+}
+
+/// Adds a producer of the new topic, and returns the action that creates the topic.
+fn add_topic(plan: &mut Plan, at: Span) -> Action {
+    plan.cluster.config.insert("auto.create.topics.enable".into(), "false".into());
+    let first = plan.producers[0].clone();
+    let second = ProducerPlan {
+        topic: NEW_TOPIC.into(),
+        records: 20,
+        start: Start::At(at),
+        ..first.clone()
+    };
+    plan.producers = named_producers(vec![first, second]);
+    Action::CreateTopic { topic: NEW_TOPIC.into(), partitions: 2, replication_factor: Some(3) }
 }
 
 fn fault(group: &GroupPlan, partitions: u32) -> impl Strategy<Value = Drawn> + use<> {
@@ -278,8 +315,8 @@ fn promises(plan: &Plan, flavour: Flavour, has_twin: bool) -> Vec<Expectation> {
     if flavour.is_static {
         promises.push(holds(Guarantee::StaticMembersKeepPartitions, GROUP));
     }
-    // A cooperative member reads on in a rebalance, and its commits fail then. The loop commits again only with the next
-    // records, and there may be none.
+    // A cooperative member reads on in a rebalance, and its commits fail then (`sendOffsetCommitRequest`). The loop
+    // commits again only with the next records, and there may be none.
     let commits = plan.groups[GROUP].app.steps.contains(&LoopStep::Commit);
     if commits
         && flavour.protocol == Protocol::Classic("cooperative-sticky")

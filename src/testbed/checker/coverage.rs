@@ -98,6 +98,8 @@ pub enum CoverageGoal {
     TopicDeletedWhileDown,
     /// A group was given a partition that its topic did not have at first.
     AddedPartitionAssigned,
+    /// A group was given a partition of a topic that the cluster did not have at first.
+    NewTopicAssigned,
     /// A program died between the begin of a transaction and the call that ends it.
     KilledInTransaction,
     /// A program died before it had the answer to a commit or an abort.
@@ -134,7 +136,14 @@ pub fn reached(history: &History) -> SortedSet<CoverageGoal> {
     history.events.iter().for_each(|event| watch.take(event));
     watch.reached.extend(transactions::reached(history));
     watch.reached.extend(history.events.iter().filter_map(of_share_group));
+    watch.reached.extend(history.events.iter().find_map(|event| of_new_topic(history, event)));
     watch.reached
+}
+
+fn of_new_topic(history: &History, event: &Event) -> Option<CoverageGoal> {
+    let ClientEvent::Joined { partitions, .. } = event.kind.client()? else { return None };
+    let is_new = partitions.iter().any(|it| !history.setup.topics.contains_key(it.topic.as_str()));
+    is_new.then_some(CoverageGoal::NewTopicAssigned)
 }
 
 /// Returns the state of a share group that the event shows.

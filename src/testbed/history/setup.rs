@@ -73,6 +73,8 @@ pub struct GroupSetup {
     pub reconfigured_by: Vec<usize>,
     /// The `group.instance.id` of each member that has one.
     pub instance_ids: IndexMap<Arc<str>, Arc<str>>,
+    /// True if its members look for the topics of a regular expression only when they start.
+    pub matches_once: bool,
     /// `share.delivery.count.limit`, if it is a share group.
     pub delivery_limit: Option<i16>,
 }

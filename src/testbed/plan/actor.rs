@@ -275,7 +275,13 @@ pub struct GroupPlan {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub effect: Option<Visible>,
     /// The topics that the group subscribes to.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub topics: Vec<String>,
+    /// A regular expression in place of `topics`: "orders-.*". The group reads each topic whose whole name matches, also
+    /// if a step creates it. Classic members look for such topics every metadata.max.age.ms, and kafkajs only when it
+    /// starts. With group.protocol = "consumer" the coordinator looks for them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pattern: Option<String>,
     /// Makes it a share group (KIP-932), a queue: its members read the same partitions, and acknowledge single records.
     /// The table has the settings of the group itself, by Kafka's names.
     #[serde(default, deserialize_with = "some_settings", skip_serializing_if = "Option::is_none")]

@@ -1,8 +1,11 @@
 //! The configurations of a plan's clients, as their libraries read them.
 
 use retrial_config::{ConfigError, ConsumerConfig, GroupProtocol, ProducerConfig, Settings, Side};
+use retrial_types::Pattern;
 
-use super::{ClientLibrary, ConfigMap, GroupPlan, Plan, ProducerPlan, ReaderPlan, TextTemplate};
+use super::{
+    Action, ClientLibrary, ConfigMap, GroupPlan, Plan, ProducerPlan, ReaderPlan, TextTemplate,
+};
 
 /// A configuration, or all errors for which the client throws a `ConfigException`.
 type Checked<T> = Result<T, Vec<ConfigError>>;
@@ -18,6 +21,20 @@ impl Plan {
     /// Returns the group that has this member, with its name.
     pub fn group_of(&self, member: &str) -> Option<(&String, &GroupPlan)> {
         self.groups.iter().find(|(_, group)| group.members.iter().any(|it| it == member))
+    }
+
+    /// Returns the topics that a group reads: those that it names, or those of the plan and its steps that its regular
+    /// expression matches.
+    pub fn topics_of(&self, group: &GroupPlan) -> Vec<String> {
+        let Some(pattern) = group.pattern.as_deref().and_then(Pattern::new) else {
+            return group.topics.clone();
+        };
+        let created = self.steps.iter().filter_map(|step| match &step.action {
+            Action::CreateTopic { topic, .. } => Some(topic),
+            _ => None,
+        });
+        let all: indexmap::IndexSet<&String> = self.topics.keys().chain(created).collect();
+        all.into_iter().filter(|topic| pattern.matches(topic)).cloned().collect()
     }
 
     /// True if a producer of the plan has a `transactional.id`.

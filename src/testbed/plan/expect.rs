@@ -209,7 +209,7 @@ pub enum Cause {
     /// The member's assignor uses the eager protocol, so the member gives up all of its partitions in each rebalance.
     EagerRebalance,
     /// The topic grew, and the group's leader did not notice, because it was a static member that joined again meanwhile.
-    /// So no member got the new partition.
+    /// Or the topic was created after kafkajs had looked for the topics of its pattern. So no member got the new partition.
     NeverAssigned,
     /// No member of the group was running.
     NoMember,

@@ -29,7 +29,7 @@ use retrial_types::{Offset, Timestamp, TopicPartition};
 /// Returns the history that the lines describe. `orders` has two partitions; `shop` and `till` send. `billing` has the
 /// members `billing/1` and `billing/2` and appends its effects. A line of its own changes that: `upserts`, `produces` (to
 /// `refunds`), `reads-committed`, `keeps-a-minute` (`retention.ms`), `shares-an-instance-id`, `is-static`, `compacts-orders`, `is-a-program`, `hides-its-work`,
-/// `is-a-share-group` (with two deliveries at most). On the
+/// `matches-once`, `is-a-share-group` (with two deliveries at most). On the
 /// compacted topic the number of a record is its key, those of `eraser` are tombstones, and these stay for a minute.
 pub fn history_of(text: &str) -> History {
     let mut script = Script {
@@ -106,6 +106,7 @@ fn setup(text: &str) -> Setup {
         deleted_by: Vec::new(),
         reconfigured_by: Vec::new(),
         read_committed: says(text, "reads-committed"),
+        matches_once: says(text, "matches-once"),
         delivery_limit: says(text, "is-a-share-group").then_some(2),
     };
     Setup {

@@ -7,6 +7,7 @@ use super::{
     context::Context,
     core::{Core, Lifecycle, PollStep, PollTime},
     member::Callback,
+    pattern::TopicPattern,
     position::Position,
     record::{ConsumerRecord, ConsumerRecords},
     request::{CommitCause, CommitMode, CommitOutcome},
@@ -129,6 +130,23 @@ impl Consumer {
         core.group()?;
         core.cx.subscription.subscribe(topics)?;
         core.cx.update_wanted_topics();
+        Ok(())
+    }
+
+    /// Subscribes to the topics whose whole name matches a regular expression, also to those that are created later.
+    ///
+    /// # Errors
+    /// `IllegalArgument` if the expression is invalid; `IllegalState` if the consumer reads named topics or partitions.
+    pub fn subscribe_to_pattern(
+        &mut self,
+        pattern: &str,
+        listener: Option<Box<dyn RebalanceListener>>,
+    ) -> Result<()> {
+        let mut core = self.shared.lock();
+        core.group()?;
+        core.cx.subscription.subscribe_to_pattern(TopicPattern::new(pattern)?)?;
+        core.cx.update_wanted_topics();
+        self.listener = listener;
         Ok(())
     }
 

@@ -49,6 +49,8 @@ pub(crate) struct ConsumerMember {
     reconciliation: Reconciliation,
     /// The subscription that the coordinator knows; `None` if the next heartbeat must say everything.
     told: Option<SortedSet<TopicName>>,
+    /// The regular expression that the coordinator knows.
+    told_pattern: Option<StrBytes>,
     next_at: Instant,
     poll_ends: Instant,
     failures: u32,
@@ -69,6 +71,7 @@ impl ConsumerMember {
             generation: Generation { member: id.as_str().into(), ..Generation::none() },
             reconciliation: Reconciliation::default(),
             told: None,
+            told_pattern: None,
             next_at: Instant::default(),
             poll_ends: Instant::default(),
             failures: 0,
@@ -145,6 +148,12 @@ impl ConsumerMember {
         }
         if self.told.is_none() || self.reconciliation.must_acknowledge() {
             request.topic_partitions = Some(self.reconciliation.acknowledge());
+        }
+        let pattern = cx.subscription.pattern.as_ref().map(|pattern| pattern.text.clone());
+        if self.told.is_none() && pattern.is_some() || self.told_pattern != pattern {
+            // An empty expression ends the one before.
+            request.subscribed_topic_regex = Some(pattern.clone().unwrap_or_default());
+            self.told_pattern = pattern;
         }
         if self.told.as_ref() != cx.subscription.topics() {
             self.told = cx.subscription.topics().cloned();

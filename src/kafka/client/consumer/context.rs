@@ -115,9 +115,12 @@ impl Context {
     }
 
     /// Requests metadata for the subscribed and assigned topics. The group's leader also needs the other members'
-    /// topics.
+    /// topics, and a regular expression needs all.
     pub(crate) fn update_wanted_topics(&mut self) {
-        let wanted = WantedTopics::Named(self.subscription.metadata_topics());
+        let wanted = match self.subscription.pattern {
+            Some(_) => WantedTopics::All,
+            None => WantedTopics::Named(self.subscription.metadata_topics()),
+        };
         self.cluster.metadata_mut().set_wanted(wanted);
         self.wake_task();
     }

@@ -21,6 +21,7 @@ mod known_topics;
 mod member;
 mod membership;
 mod own_pace;
+mod pattern;
 mod position;
 mod positions;
 mod protocol;

@@ -115,6 +115,7 @@ impl Rebalance {
         membership: &mut Membership,
         commits: &mut Commits,
     ) -> Result<JoinStep> {
+        cx.subscription.follow_pattern(cx.cluster.metadata(), cx.config.library);
         let is_librdkafka = cx.config.library == ClientLibrary::Librdkafka;
         if is_librdkafka {
             self.search.tell_missing(cx);
@@ -138,7 +139,9 @@ impl Rebalance {
                 }
             }
             match std::mem::replace(&mut self.phase, JoinPhase::None) {
-                JoinPhase::None if self.retry_at > cx.now => return Ok(JoinStep::Wait),
+                JoinPhase::None if self.retry_at > cx.now || self.awaits_topics(cx) => {
+                    return Ok(JoinStep::Wait);
+                }
                 JoinPhase::None if is_librdkafka => {
                     let Some(topics) = self.search.topics(cx) else { return Ok(JoinStep::Wait) };
                     self.send_join(cx, membership, node, topics.keys().cloned().collect());
@@ -179,6 +182,17 @@ impl Rebalance {
             }
         }
         Ok(JoinStep::Settled)
+    }
+
+    /// True while a member with a regular expression waits for the metadata with which it joins.
+    fn awaits_topics(&self, cx: &mut Context) -> bool {
+        let Some(pattern) = &mut cx.subscription.pattern else { return false };
+        if self.search.next_at() > cx.now {
+            return true;
+        }
+        let waits = !pattern.may_join(cx.cluster.metadata_mut());
+        cx.wake_task();
+        waits
     }
 
     fn send_join(

@@ -1,6 +1,9 @@
 //! A consumer's subscription, its assigned partitions, and its position in each (`SubscriptionState`).
 
-use super::position::{Position, PositionsByPartition};
+use super::{
+    pattern::TopicPattern,
+    position::{Position, PositionsByPartition},
+};
 use crate::prelude::*;
 use crate::{
     error::{ClientError, Result},
@@ -87,6 +90,8 @@ impl Assigned {
 #[derive(Default, Debug)]
 pub(crate) struct Subscription {
     mode: Mode,
+    /// The regular expression of the subscription. In a classic group `mode` has the topics that match.
+    pub(crate) pattern: Option<TopicPattern>,
     /// Topics of all members of the group, if this one is the leader.
     group_topics: SortedSet<TopicName>,
     assigned: SortedMap<TopicPartition, Assigned>,
@@ -127,12 +132,29 @@ impl Subscription {
     }
 
     pub(crate) fn subscribe(&mut self, topics: SortedSet<TopicName>) -> Result<()> {
-        if self.mode == Mode::Manual {
+        if self.mode == Mode::Manual || self.pattern.is_some() {
             return Err(mutually_exclusive());
         }
         // The assignment changes in the next rebalance, not here.
         self.mode = Mode::Topics(topics);
         Ok(())
+    }
+
+    pub(crate) fn subscribe_to_pattern(&mut self, pattern: TopicPattern) -> Result<()> {
+        match self.mode {
+            Mode::None => self.mode = Mode::Topics(SortedSet::new()),
+            _ if self.pattern.is_none() => return Err(mutually_exclusive()),
+            _ => {}
+        }
+        self.pattern = Some(pattern);
+        Ok(())
+    }
+
+    /// Subscribes to the topics that the regular expression matches now, if there is one.
+    pub(crate) fn follow_pattern(&mut self, metadata: &Metadata, library: ClientLibrary) {
+        if let Some(topics) = self.pattern.as_mut().and_then(|it| it.look(metadata, library)) {
+            self.mode = Mode::Topics(topics);
+        }
     }
 
     /// Replaces the assignment; positions of partitions that stay are kept.
@@ -505,6 +527,6 @@ impl Subscription {
 
 fn mutually_exclusive() -> ClientError {
     ClientError::IllegalState(
-        "subscription to topics and manual assignment of partitions are mutually exclusive".into(),
+        "subscription to topics, partitions and pattern are mutually exclusive".into(),
     )
 }

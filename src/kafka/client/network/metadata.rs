@@ -48,6 +48,12 @@ pub(crate) struct Metadata {
     topics: SortedMap<TopicName, Vec<PartitionMetadata>>,
     names: SortedMap<Uuid, TopicName>,
     errors: SortedMap<TopicName, ResponseError>,
+    /// The topics of Kafka's coordinators.
+    internal: SortedSet<TopicName>,
+    /// True if the last request was for all topics.
+    asked_for_all: bool,
+    /// True if the topics are the answer to such a request.
+    has_all_topics: bool,
     /// Number of responses applied.
     version: u64,
     update_requested: bool,
@@ -77,6 +83,9 @@ impl Metadata {
             topics: SortedMap::new(),
             names: SortedMap::new(),
             errors: SortedMap::new(),
+            internal: SortedSet::new(),
+            asked_for_all: false,
+            has_all_topics: false,
             version: 0,
             update_requested: false,
             last_success: None,
@@ -99,6 +108,15 @@ impl Metadata {
 
     pub(crate) fn topics(&self) -> impl Iterator<Item = (&TopicName, &[PartitionMetadata])> {
         self.topics.iter().map(|(topic, partitions)| (topic, partitions.as_slice()))
+    }
+
+    /// True if [`Self::topics`] returns all topics of the cluster.
+    pub(crate) fn has_all_topics(&self) -> bool {
+        self.has_all_topics
+    }
+
+    pub(crate) fn is_internal(&self, topic: &TopicName) -> bool {
+        self.internal.contains(topic)
     }
 
     /// Returns the partitions of a topic, indexed by number; `None` while the topic is not known.
@@ -199,11 +217,13 @@ impl Metadata {
     /// Notes that a refresh was sent: a later request for an update needs another one.
     pub(crate) fn sent(&mut self) {
         self.update_requested = false;
+        self.asked_for_all = self.wanted == WantedTopics::All;
     }
 
     /// Forgets brokers and topics, because no known broker can be reached (`Metadata.rebootstrap`).
     pub(crate) fn clear(&mut self) {
         self.version += 1;
+        self.has_all_topics = false;
         self.brokers.clear();
         self.controller = None;
         self.topics.clear();
@@ -226,6 +246,7 @@ impl Metadata {
     ) {
         self.version += 1;
         self.failures = 0;
+        self.has_all_topics = self.asked_for_all;
         self.last_success = Some(now);
         self.allowed_at = now + self.backoff.delay(0, rng);
         let brokers = response.brokers.iter().map(|broker| {
@@ -254,6 +275,7 @@ impl Metadata {
             let before = known.get(&name).filter(|_| known_ids.contains_key(&topic.topic_id));
             let partitions = self.read_partitions(topic, before);
             self.names.insert(topic.topic_id, name.clone());
+            self.internal.extend(topic.is_internal.then(|| name.clone()));
             self.topics.insert(name, partitions);
         }
         if let WantedTopics::Named(wanted) = &self.wanted

@@ -10,7 +10,7 @@ use super::{
     coordinator::{Transaction, TransactionCoordinator},
     state::TransactionState,
 };
-use crate::{interface::Now, pattern::Pattern, prelude::*};
+use crate::{interface::Now, prelude::*};
 
 /// States that Kafka knows by name, and that no transactional id has for long.
 const TRANSIENT: [&str; 2] = ["Dead", "PrepareEpochFence"];

@@ -48,6 +48,7 @@ pub(crate) fn why_behind(
         .or_else(|| dead_member(index, group))
         .or_else(|| stale_commit(index, group, partition))
         .or_else(|| never_assigned(index, group, partition))
+        .or_else(|| never_matched(index, group, partition))
         .or_else(|| {
             let reasons = [reset, obstacle(index, group, since)].into_iter().flatten();
             reasons.min_by_key(|reason| reason.why.first().map(|first| first.event))
@@ -101,6 +102,23 @@ fn never_assigned(index: &Index<'_>, group: &str, partition: &TopicPartition) ->
         }
     }
     Some(Reason::new(Cause::NeverAssigned, [shown(index, created), returned?]))
+}
+
+/// Checks whether the members had looked for the topics of their pattern before the partition's topic was created.
+fn never_matched(index: &Index<'_>, group: &str, partition: &TopicPartition) -> Option<Reason> {
+    index.history.setup.groups.get(group).filter(|it| it.matches_once)?;
+    let created = index.history.event(index.incarnations.last(partition).created());
+    let mut first = None;
+    for event in index.history.events.iter().filter(|it| index.group_of(&it.node) == Some(group)) {
+        let Some(ClientEvent::Joined { partitions, .. }) = event.kind.client() else { continue };
+        if partitions.iter().any(|it| it.topic == partition.topic) {
+            return None;
+        }
+        first.get_or_insert(event);
+    }
+    let first = first.filter(|joined| joined.id < created.id)?;
+    let says = format!("{} joined with the topics that its pattern had matched", first.node);
+    Some(Reason::new(Cause::NeverAssigned, [Evidence::new(first.id, says), shown(index, created)]))
 }
 
 /// Returns the first thing that a member met after `since` and that is still in its way.

@@ -52,6 +52,18 @@ const STORIES: &str = "
     * billing/1 commits 3 =>
     = unknown billing losers-cannot-commit
 
+    # a topic is created after kafkajs has looked for those of its pattern
+    matches-once
+    billing/1 joins 1
+    c makes b1,b2
+    log 0..1
+    = never-assigned billing lag-drains 0@0
+    - billing/1 joined with the topics that its pattern had matched
+    - orders-0 was created
+    - ...
+    * matches-once =>
+    = unexplained billing lag-drains 0@0
+
     # a static leader returns after its topic has grown
     is-static
     b1 generation 1 billing/1=orders-1

@@ -88,6 +88,9 @@ fn kafka_python(reading: &Reading<'_>, text: &mut String) {
     if let Some(reader) = reading.reader {
         text.push_str(&placed(reader));
     }
+    if let Some(pattern) = &reading.pattern {
+        let _ = writeln!(text, "consumer.subscribe(pattern={pattern:?})");
+    }
     text.push_str(
         "\ndef poll():\n    batches = consumer.poll(1000).values()\n    \
              return [record for batch in batches for record in batch]\n\n\
@@ -121,7 +124,8 @@ fn librdkafka(reading: &Reading<'_>, text: &mut String) {
             let _ = writeln!(text, "consumer.assign([{}])", assigned.join(", "));
         }
         None => {
-            let _ = writeln!(text, "consumer.subscribe({:?})", reading.topics);
+            let topics: Vec<_> = reading.topics.iter().chain(&reading.pattern).collect();
+            let _ = writeln!(text, "consumer.subscribe({topics:?})");
         }
     }
     text.push_str(

@@ -31,12 +31,15 @@ pub(super) fn program(reading: &Reading<'_>) -> String {
          const consumer = kafka.consumer({{ groupId: {group:?}{of_consumer} }})\n\n"
     );
     text.push_str(&handler(reading));
+    let topics = match &reading.pattern {
+        Some(pattern) => format!("[new RegExp({pattern:?})]"),
+        None => format!("{:?}", reading.topics),
+    };
     let _ = writeln!(
         text,
         "async function main() {{\n  await consumer.connect()\n  \
-             await consumer.subscribe({{ topics: {:?}{of_subscribe} }})\n  \
+             await consumer.subscribe({{ topics: {topics}{of_subscribe} }})\n  \
              await consumer.run({{\n{}  }})\n}}\n",
-        reading.topics,
         run(reading, &of_run)
     );
     text.push_str(

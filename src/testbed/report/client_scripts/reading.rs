@@ -27,6 +27,8 @@ pub(super) struct Reading<'a> {
     pub library: ClientLibrary,
     pub group: Option<&'a str>,
     pub topics: &'a [String],
+    /// The regular expression in place of `topics`, with anchors: these libraries would also take a part of a name.
+    pub pattern: Option<String>,
     pub reader: Option<&'a ReaderPlan>,
     pub config: &'a ConfigMap,
     /// The program's producer, if it has one.

@@ -5,7 +5,7 @@ use retrial_plan::{
     App, ClientLibrary, GroupPlan, LoopStep, OnError, Plan, ProducerPlan, ReaderPlan, Start,
     Subject, TextTemplate,
 };
-use retrial_types::TopicPartition;
+use retrial_types::{Pattern, TopicPartition};
 
 use super::settings::{self, Given};
 use super::{
@@ -18,6 +18,10 @@ use crate::shape::short_name;
 const MAX_RECORDS: i64 = 1_000_000;
 const MAX_WORKERS: i64 = 64;
 const MAX_ATTEMPTS: i64 = 1_000;
+
+/// A coordinator of KIP-848 assigns them like any others, and they have no records of the trial.
+const INTERNAL_TOPICS: [&str; 3] =
+    ["__consumer_offsets", "__share_group_state", "__transaction_state"];
 
 /// The reason why a file cannot set `client.id`.
 pub(super) const CLIENT_ID: &str = "a client is called by its machine's name";
@@ -100,8 +104,15 @@ impl Clients<'_> {
     }
 
     fn group(&self, name: &str, plan: &GroupPlan, at: Spot<'_>, found: &mut Findings) {
-        if plan.topics.is_empty() {
-            found.add(at.value("topics"), format!("[groups.{name}] reads no topic"));
+        match &plan.pattern {
+            Some(pattern) => self.pattern(pattern, plan, at.value("pattern"), found),
+            None if plan.topics.is_empty() => {
+                let message = format!("[groups.{name}] reads no topic");
+                found
+                    .add(at.value("topics"), message)
+                    .help("name some in `topics`, or give a `pattern`");
+            }
+            None => {}
         }
         for (index, topic) in plan.topics.iter().enumerate() {
             self.references.check(topic, at.item("topics", index), &[Subject::Topic], found);
@@ -144,6 +155,27 @@ impl Clients<'_> {
         if plan.member_config.len() < plan.members.len() {
             self.check_member(&given, found);
         }
+    }
+
+    /// Checks the regular expression of a group.
+    fn pattern(&self, text: &str, plan: &GroupPlan, place: Place, found: &mut Findings) {
+        let mut topics = self.references.names.topics.keys();
+        let (message, help) = match Pattern::new(text) {
+            _ if !plan.topics.is_empty() => {
+                ("a group has `topics` or a `pattern`", "remove one of them")
+            }
+            _ if plan.share.is_some() => ("a share group has no `pattern`", "name its `topics`"),
+            None => ("this is no valid regular expression", "write it as for RE2: \"orders-.*\""),
+            Some(pattern) if INTERNAL_TOPICS.iter().any(|topic| pattern.matches(topic)) => {
+                ("the pattern also matches topics of Kafka's own", "begin it with a part of a name")
+            }
+            Some(pattern) if !topics.any(|topic| pattern.matches(topic)) => (
+                "the pattern matches no topic of the file",
+                "it must match a whole name: \"orders-.*\"",
+            ),
+            Some(_) => return,
+        };
+        found.add(place, message).help(help);
     }
 
     fn member_settings(

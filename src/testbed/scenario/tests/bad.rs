@@ -96,6 +96,12 @@ brokers = 2 => brokers = 2\ncontrollers = { apart = "3" }
 brokers = 2 => brokers = 2\ncontrollers = { apart = 7 }
 brokers = 2 => brokers = 2\ncontrollers = { apart = 3, b = 1 }
 node = "b1"\n[[step]] => node = "c1"\n[[step]]
+# a pattern is valid and matches topics of the file
+topics = ["orders"] => pattern = "orders("
+topics = ["orders"] => pattern = "order"
+topics = ["orders"] => pattern = ".*"
+topics = ["orders"] => topics = ["orders"]\npattern = "orders"
+topics = ["orders"] => topics = []
 # a role is one there is
 node = "b1"\n[[step]] => node = "folower:orders-0"\n[[step]]
 node = "b1"\n[[step]] => node = "boss:orders-0"\n[[step]]

@@ -8,14 +8,17 @@ use retrial_config::{
     ShareGroupConfig, Side, TopicConfig,
 };
 use retrial_history::{GroupSetup, ProducerSetup, Setup, TopicSetup};
-use retrial_plan::{Action, ConfigMap, EffectKind, GroupPlan, Plan, ReaderPlan, Step, Visible};
+use retrial_plan::{
+    Action, ClientLibrary, ConfigMap, EffectKind, GroupPlan, Plan, ReaderPlan, Step, Visible,
+};
 
 pub(super) fn setup(plan: &Plan) -> Setup {
     let broker = broker_config(plan);
     let defaults = broker.topic_defaults;
-    let groups = plan.groups.iter().map(|(name, it)| {
-        (name.as_str().into(), of_group(name, it, &plan.steps, broker.share.group))
-    });
+    let groups = plan
+        .groups
+        .iter()
+        .map(|(name, it)| (name.as_str().into(), of_group(name, it, plan, broker.share.group)));
     let readers = plan.readers.iter().map(|(name, it)| (name.as_str().into(), of_reader(name, it)));
     let topics = plan.topics.keys().map(|it| (it.as_str().into(), of_topic(plan, it, &defaults)));
     let producers = plan.producers.iter().map(|(producer, plan)| {
@@ -90,7 +93,8 @@ fn of_members(plan: &GroupPlan) -> impl Iterator<Item = (Arc<str>, ProducerSetup
     })
 }
 
-fn of_group(name: &str, plan: &GroupPlan, steps: &[Step], shares: ShareGroupConfig) -> GroupSetup {
+fn of_group(name: &str, plan: &GroupPlan, whole: &Plan, shares: ShareGroupConfig) -> GroupSetup {
+    let steps = &whole.steps;
     let share = plan.share.clone().map(|own| shares.with(Some(&own.into_iter().collect())));
     let deletion = Action::DeleteGroup { group: name.to_owned() };
     let configs = read(plan.client_configs(name));
@@ -98,7 +102,7 @@ fn of_group(name: &str, plan: &GroupPlan, steps: &[Step], shares: ShareGroupConf
         Some((member.as_str().into(), config.group_instance_id.as_deref()?.into()))
     });
     GroupSetup {
-        topics: plan.topics.iter().map(|topic| topic.as_str().into()).collect(),
+        topics: whole.topics_of(plan).into_iter().map(Into::into).collect(),
         members: plan.members.iter().map(|member| member.as_str().into()).collect(),
         effect: effect(plan),
         program: plan.is_program(),
@@ -112,6 +116,7 @@ fn of_group(name: &str, plan: &GroupPlan, steps: &[Step], shares: ShareGroupConf
             Some(share) => share.isolation == IsolationLevel::ReadCommitted,
             None => configs.iter().all(|config| config.reads_committed()),
         },
+        matches_once: plan.pattern.is_some() && plan.client == ClientLibrary::Kafkajs,
         delivery_limit: share.map(|share| share.delivery_limit),
         instance_ids: instance_ids.collect(),
     }
@@ -148,6 +153,7 @@ fn of_reader(name: &str, plan: &ReaderPlan) -> GroupSetup {
         reconfigured_by: Vec::new(),
         read_committed: read(plan.client_config(name)).reads_committed(),
         instance_ids: IndexMap::new(),
+        matches_once: false,
         delivery_limit: None,
     }
 }

@@ -151,7 +151,8 @@ impl Auditor {
         }
         for (name, group) in &self.plan.groups {
             let mut of_group = partitions.clone();
-            of_group.retain(|it| group.topics.iter().any(|topic| topic == it.topic.as_str()));
+            let topics = self.plan.topics_of(group);
+            of_group.retain(|it| topics.iter().any(|topic| topic == it.topic.as_str()));
             let client = operator::config(&format!("audit-{name}"), Some(name));
             let mut consumer = Consumer::new(env, &self.bootstrap, client, None)?;
             let committed = match consumer.committed(&of_group).await {

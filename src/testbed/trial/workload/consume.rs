@@ -33,6 +33,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) enum Reads {
     /// The topics are read as a member of the group.
     Topics(Vec<String>),
+    /// The topics that a regular expression matches are read as a member of the group.
+    Pattern(String),
     /// The topics are read as a member of a share group.
     Shared(Vec<String>),
     /// The partitions are read by `assign()`.
@@ -151,6 +153,7 @@ impl Run {
                 let topics = topics.iter().map(|topic| topic.as_str().into());
                 self.consumer.subscribe(topics, None).await
             }
+            Reads::Pattern(pattern) => self.consumer.subscribe_to_pattern(pattern, None),
             Reads::Partitions(partitions, seeks) => {
                 self.consumer.assign(partitions.iter().cloned()).await?;
                 for (partition, to) in seeks {

@@ -23,7 +23,7 @@ pub(super) async fn carry_out(
 ) {
     let done = match order {
         Action::ResetOffsets { group, to } => {
-            reset_offsets(env, bootstrap, &group, &plan.groups[&group].topics, to).await
+            reset_offsets(env, bootstrap, &group, &plan.topics_of(&plan.groups[&group]), to).await
         }
         order => ask(&Admin::new(env, bootstrap, AdminConfig::default()), order).await,
     };

@@ -42,9 +42,10 @@ pub(crate) fn add_clients(
     for (name, group, member) in members {
         let app = ConsumerApp {
             group: name.as_str().into(),
-            reads: match group.share {
-                Some(_) => Reads::Shared(group.topics.clone()),
-                None => Reads::Topics(group.topics.clone()),
+            reads: match (&group.share, &group.pattern) {
+                (Some(_), _) => Reads::Shared(group.topics.clone()),
+                (None, Some(pattern)) => Reads::Pattern(pattern.clone()),
+                (None, None) => Reads::Topics(group.topics.clone()),
             },
             output: output(member, group, policy)?,
             app: group.app.clone(),

@@ -46,6 +46,8 @@ struct Account {
     share_starts: SortedMap<(Arc<str>, TopicPartition), Offset>,
     /// Partitions of each topic that exists or existed: steps may add some, or delete them all.
     topics: SortedMap<TopicName, SortedSet<TopicPartition>>,
+    /// The topics that each group reads.
+    subscriptions: SortedMap<Arc<str>, Vec<Arc<str>>>,
     consumers: SortedMap<NodeName, Consumer>,
     groups: SortedMap<Arc<str>, GroupAccount>,
     /// When each broker last became leader of a partition of `__consumer_offsets`, as a count.
@@ -119,6 +121,8 @@ impl Progress {
             Transactions { committed_only, patience: patience(&plan), since: Lock::default() }
         });
         let mut account = Account { advance: Advance::of(&plan), ..Account::default() };
+        let subscriptions = setup.groups.iter().map(|(name, it)| (name.clone(), it.topics.clone()));
+        account.subscriptions = subscriptions.collect();
         let producers = plan.producers.iter().filter(|(_, plan)| plan.is_program());
         let groups = plan.groups.values().filter(|group| group.is_program());
         let programs =
@@ -212,13 +216,17 @@ impl Progress {
     pub(crate) fn unsettled(&self, machines: &Machines) -> Option<String> {
         let account = self.account.lock();
         account.groups.iter().find_map(|(name, group)| {
-            let members = &self.plan.groups.get(&**name)?.members;
+            let plan = self.plan.groups.get(&**name)?;
+            let members = &plan.members;
             if let Some(member) = members.iter().find(|member| machines.is_leaving(member)) {
                 return Some(format!("{member} is on its way out of {name}"));
             }
+            // librdkafka does not join while none of its topics exists.
+            let joins =
+                plan.client != ClientLibrary::Librdkafka || account.has_topics(name, &self.plan);
             let outside = members.iter().find(|member| {
                 let joined = account.consumers.get(member.as_str()).and_then(|c| c.joined);
-                machines.is_up(member) && joined != Some(group.generation)
+                joins && machines.is_up(member) && joined != Some(group.generation)
             });
             match outside {
                 Some(member) => {
@@ -274,7 +282,7 @@ impl Account {
         let auto = !commits && group.members.iter().any(|member| group.auto_commits(member));
         // librdkafka and kafkajs commit offsets of records only, not positions without any.
         let only_given = matches!(group.client, ClientLibrary::Librdkafka | ClientLibrary::Kafkajs);
-        for topic in &group.topics {
+        for topic in &self.subscriptions[name] {
             for partition in self.partitions(topic, plan).iter() {
                 if let Some(reason) = self.partition_pending(partition, &live, log) {
                     return Some(format!("{name}: {reason}"));
@@ -296,7 +304,7 @@ impl Account {
         live: &[&str],
         log: Option<Log<'_>>,
     ) -> Option<String> {
-        for topic in &plan.groups[name].topics {
+        for topic in &self.subscriptions[name] {
             for partition in self.partitions(topic, plan).iter() {
                 let start = self.share_starts.get(&(name.into(), partition.clone()));
                 let start = start.copied().unwrap_or_default();
@@ -380,6 +388,11 @@ impl Account {
             let planned = plan.topics.get(topic).map_or(0, |topic| topic.partitions as i32);
             Cow::Owned((0..planned).map(|number| TopicPartition::new(topic, number)).collect())
         })
+    }
+
+    /// True if one of the group's topics exists.
+    fn has_topics(&self, group: &str, plan: &Plan) -> bool {
+        self.subscriptions[group].iter().any(|topic| !self.partitions(topic, plan).is_empty())
     }
 
     /// Forgets the topic, because another topic of that name begins from nothing.

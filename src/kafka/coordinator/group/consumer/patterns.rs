@@ -5,10 +5,7 @@
 
 use super::{answer::Refusal, draft::Draft, group::Member, search::FoundTopics};
 use crate::prelude::*;
-use crate::{
-    pattern::Pattern,
-    records::consumer::{ConsumerRecord, MatchingTopics},
-};
+use crate::records::consumer::{ConsumerRecord, MatchingTopics};
 
 /// The shortest time between two searches for the topics of a group.
 pub(super) const SEARCH_PAUSE: Duration = Duration::from_secs(10);

@@ -1,6 +1,6 @@
 //! The search for the topics that regular expressions match. It may take long, so it is outside of the coordinator.
 
-use crate::{pattern::Pattern, prelude::*};
+use crate::prelude::*;
 
 /// The topics that the regular expressions of a group match.
 #[derive(Clone, PartialEq, Debug)]

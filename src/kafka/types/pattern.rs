@@ -11,11 +11,12 @@ use regex_automata::{
 const LIMIT: usize = 1 << 20;
 
 /// Kafka uses RE2/J, which also takes linear time and knows `\d` and `\w` only for ASCII.
-pub(crate) struct Pattern(dense::DFA<Vec<u32>>);
+#[derive(Debug)]
+pub struct Pattern(dense::DFA<Vec<u32>>);
 
 impl Pattern {
     /// Returns `None` if the expression is invalid or too large.
-    pub(crate) fn new(pattern: &str) -> Option<Self> {
+    pub fn new(pattern: &str) -> Option<Self> {
         let config = dense::Config::new()
             .match_kind(MatchKind::All)
             .start_kind(StartKind::Anchored)
@@ -28,7 +29,7 @@ impl Pattern {
     }
 
     /// True if the whole name matches.
-    pub(crate) fn matches(&self, name: &str) -> bool {
+    pub fn matches(&self, name: &str) -> bool {
         // With `MatchKind::All` the search returns the longest match.
         let found = self.0.try_search_fwd(&Input::new(name).anchored(Anchored::Yes));
         found.is_ok_and(|found| found.is_some_and(|end| end.offset() == name.len()))

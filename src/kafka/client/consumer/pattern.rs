@@ -1,0 +1,67 @@
+//! Subscriptions by regular expression.
+//!
+//! A member of a classic group asks for the metadata of all topics, and subscribes to those that match
+//! (`ConsumerCoordinator.updatePatternSubscription`). So it finds a new topic within `metadata.max.age.ms`. kafkajs looks
+//! only once, when it subscribes. A member of KIP-848 sends the expression to its coordinator, which finds the topics.
+
+use retrial_types::Pattern;
+
+use crate::prelude::*;
+use crate::{
+    error::{ClientError, Result},
+    network::Metadata,
+};
+
+#[derive(Debug)]
+pub(crate) struct TopicPattern {
+    pub(crate) text: StrBytes,
+    pattern: Pattern,
+    /// The version of the metadata in which the member looked last.
+    matched_in: Option<u64>,
+    /// The version of the metadata that the member knew when it began to join.
+    joins_after: Option<u64>,
+}
+
+impl TopicPattern {
+    pub(crate) fn new(expression: &str) -> Result<Self> {
+        let Some(pattern) = Pattern::new(expression) else {
+            let message = format!("`{expression}` is not a valid regular expression");
+            return Err(ClientError::IllegalArgument(message));
+        };
+        Ok(TopicPattern { text: text(expression), pattern, matched_in: None, joins_after: None })
+    }
+
+    /// Returns the topics that match, if the member looks in this metadata and has not done so yet. Kafka's own topics
+    /// are left out (`exclude.internal.topics`).
+    pub(crate) fn look(
+        &mut self,
+        metadata: &Metadata,
+        library: ClientLibrary,
+    ) -> Option<SortedSet<TopicName>> {
+        let has_looked =
+            |version| version == metadata.version() || library == ClientLibrary::Kafkajs;
+        if !metadata.has_all_topics() || self.matched_in.is_some_and(has_looked) {
+            return None;
+        }
+        self.matched_in = Some(metadata.version());
+        let names = metadata.topics().map(|(name, _)| name);
+        let names =
+            names.filter(|it| !metadata.is_internal(it) && self.pattern.matches(it.as_str()));
+        Some(names.cloned().collect())
+    }
+
+    /// True if the metadata is fresh enough for a JoinGroup; otherwise it asks for newer. A member that joined with old
+    /// topics would cause a second rebalance.
+    pub(crate) fn may_join(&mut self, metadata: &mut Metadata) -> bool {
+        let Some(after) = self.joins_after else {
+            self.joins_after = Some(metadata.version());
+            metadata.request_update();
+            return false;
+        };
+        let is_fresh = metadata.version() > after && metadata.has_all_topics();
+        if is_fresh {
+            self.joins_after = None;
+        }
+        is_fresh
+    }
+}
