@@ -65,24 +65,10 @@ pub(super) fn plans() -> impl Strategy<Value = Plan> {
         let plan = assemble(&topics, producers, groups);
         let steps = events(&plan);
         (Just(plan), steps).prop_map(|(plan, steps)| {
-            let plan = gives_up(Plan { steps, ..plan });
+            let plan = Plan { steps, ..plan };
             Plan { expectations: promises(&plan), ..plan }
         })
     })
-}
-
-/// Limits the retries of kafkajs where a topic is deleted. The real one chooses a partition again for each try, and the
-/// simulated one would wait for ever for a partition that the new topic lacks.
-fn gives_up(mut plan: Plan) -> Plan {
-    for step in &plan.steps {
-        let Action::DeleteTopic { topic } = &step.action else { continue };
-        for producer in plan.producers.values_mut() {
-            if producer.client == ClientLibrary::Kafkajs && producer.topic == *topic {
-                producer.config.insert("retries".into(), "5".into());
-            }
-        }
-    }
-    plan
 }
 
 fn library() -> impl Strategy<Value = ClientLibrary> + Clone {

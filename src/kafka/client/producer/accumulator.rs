@@ -14,7 +14,7 @@ use super::{
     delivery::SendFuture,
     idempotence::Idempotence,
     incomplete::IncompleteBatches,
-    partitioner::{LastBatch, StickyPartitioner},
+    partitioner::{LastBatch, StickyPartitioner, partition_for_key},
     record::ProducerRecord,
 };
 use crate::prelude::*;
@@ -382,6 +382,9 @@ impl Accumulator {
         batch.attempts += 1;
         batch.last_attempt = now;
         batch.retry_at = now + delay;
+        batch.must_choose = self.config.library == ClientLibrary::Kafkajs
+            && batch.sequence.is_none()
+            && !batch.is_pinned;
         let place = batch.partition.clone();
         self.insert_in_order(&place, id);
     }
@@ -455,6 +458,7 @@ impl Accumulator {
             part.close();
             part.maybe_appended = whole.maybe_appended;
             part.transactional = whole.transactional;
+            part.is_pinned = whole.is_pinned;
             if let Some((identity, base)) = sequence {
                 part.set_sequence(identity, base);
                 sequence = Some((identity, base.plus(part.count)));
@@ -468,6 +472,79 @@ impl Accumulator {
         // Batches without sequence numbers go to the front, so the last part is inserted first.
         for id in ids.iter().rev() {
             self.insert_in_order(&whole.partition, *id);
+        }
+        ids
+    }
+
+    /// Returns the queued batches for whose records kafkajs chooses partitions now, oldest first: their next attempt is
+    /// due, or their topic was created again without their partition.
+    pub(crate) fn to_choose(&self, metadata: &Metadata, now: Instant) -> SortedSet<BatchId> {
+        let mut due = SortedSet::new();
+        for (topic, queues) in &self.topics {
+            let known = metadata.partitions(topic).filter(|known| !known.is_empty());
+            let Some(count) = known.map(<[_]>::len) else { continue };
+            for (number, queue) in &queues.queues {
+                let is_gone = *number as usize >= count;
+                due.extend(queue.iter().copied().filter(|id| {
+                    let batch = self.stored(*id);
+                    batch.retry_at <= now && (batch.must_choose || is_gone && !batch.is_pinned)
+                }));
+            }
+        }
+        due
+    }
+
+    /// Chooses a partition for each record of a batch. Returns a new batch for each run of records with one partition;
+    /// `None` if all stay where they are.
+    pub(crate) fn choose(
+        &mut self,
+        id: BatchId,
+        metadata: &Metadata,
+    ) -> Option<Vec<(i32, BatchBuilder)>> {
+        let batch = self.batches.get_mut(id)?;
+        batch.must_choose = false;
+        let place = batch.partition.clone();
+        let partitions = metadata.partitions(&place.topic)?;
+        let count = i32::try_from(partitions.len()).ok()?;
+        let sticky = &mut self.topics.get_mut(&place.topic)?.sticky;
+        let mut parts: Vec<(i32, BatchBuilder)> = Vec::new();
+        for record in batch.records().expect("the producer reads what it wrote itself") {
+            let key = record.key.as_deref();
+            let of_key = key.and_then(|key| partition_for_key(self.config.library, key, count));
+            let number = of_key.unwrap_or_else(|| sticky.take_turn(partitions));
+            if parts.last().is_none_or(|(last, _)| *last != number) {
+                parts.push((number, BatchBuilder::new(self.compression, batch.estimated_size())));
+            }
+            let (_, part) = parts.last_mut()?;
+            part.append(record.timestamp, key, record.value.as_deref(), &record.headers);
+        }
+        parts.iter().any(|(number, _)| *number != place.partition).then_some(parts)
+    }
+
+    /// Queues the records of a finished batch in other partitions, before the younger batches there that have no
+    /// sequence number. They keep its age, its attempts and its memory.
+    pub(crate) fn move_to(
+        &mut self,
+        whole: &ProducerBatch,
+        parts: Vec<(i32, BatchBuilder)>,
+    ) -> Vec<BatchId> {
+        let mut ids = Vec::new();
+        let mut reserved = whole.reserved();
+        for (number, builder) in parts {
+            let id = self.next_batch_id(whole.id.created);
+            let place = TopicPartition::new(whole.partition.topic.clone(), number);
+            let mut part =
+                ProducerBatch::new(id, place.clone(), builder, std::mem::take(&mut reserved));
+            part.close();
+            part.attempts = whole.attempts;
+            part.maybe_appended = whole.maybe_appended;
+            self.batches.insert(part);
+            let mut queue = std::mem::take(self.queue_mut(&place));
+            let earlier =
+                queue.iter().take_while(|it| **it < id || self.stored(**it).sequence.is_some());
+            queue.insert(earlier.count(), id);
+            *self.queue_mut(&place) = queue;
+            ids.push(id);
         }
         ids
     }

@@ -53,6 +53,10 @@ pub(crate) struct ProducerBatch {
     attempts_at_leader_change: u32,
     /// True if an attempt ended in a way that leaves open whether the records are in the log.
     pub(crate) maybe_appended: bool,
+    /// True if a record names its partition.
+    pub(crate) is_pinned: bool,
+    /// True from a failed attempt of kafkajs until it has chosen the partitions for the next one.
+    pub(crate) must_choose: bool,
     pub(crate) delivery: Arc<Delivery>,
     /// Bytes of `buffer.memory` held until the end; 0 for a part of a split batch.
     reserved: usize,
@@ -79,6 +83,8 @@ impl ProducerBatch {
             leader_epoch: None,
             attempts_at_leader_change: 0,
             maybe_appended: false,
+            is_pinned: false,
+            must_choose: false,
             delivery: Arc::default(),
             reserved,
         }
@@ -99,6 +105,7 @@ impl ProducerBatch {
         }
         let index = builder.append(timestamp, key, value, &record.headers);
         self.count = builder.count();
+        self.is_pinned |= record.partition.is_some();
         let delivery = self.delivery.clone();
         Some(SendFuture::new(delivery, index, self.partition.clone(), timestamp))
     }
@@ -177,8 +184,17 @@ impl ProducerBatch {
     }
 
     pub(crate) fn is_backing_off(&self, now: Instant) -> bool {
-        let leader_changed = self.attempts == self.attempts_at_leader_change;
+        let leader_changed = self.attempts == self.attempts_at_leader_change && !self.must_choose;
         self.attempts > 0 && now < self.retry_at && !leader_changed
+    }
+
+    /// Returns the records, in their order. The batch takes no further ones.
+    pub(crate) fn records(&mut self) -> Result<Vec<Record>, BatchError> {
+        let mut records = Vec::new();
+        for batch in Batches::new(self.bytes()) {
+            records.extend(batch?.records()?.collect::<Result<Vec<_>, _>>()?);
+        }
+        Ok(records)
     }
 
     /// Splits the records into batches of at most `limit` bytes; a larger record gets a batch of its own.
@@ -188,22 +204,19 @@ impl ProducerBatch {
         limit: usize,
     ) -> Result<Vec<BatchBuilder>, BatchError> {
         let mut parts: Vec<BatchBuilder> = Vec::new();
-        for batch in Batches::new(self.bytes()) {
-            for record in batch?.records()? {
-                let Record { timestamp, key, value, headers, .. } = record?;
-                let key = key.as_deref();
-                let value = value.as_deref();
-                if let Some(part) = parts.last_mut()
-                    && part.has_room_for(timestamp, key, value, &headers)
-                {
-                    part.append(timestamp, key, value, &headers);
-                    continue;
-                }
-                let upper = BatchBuilder::upper_bound(key, value, &headers);
-                let mut part = BatchBuilder::new(compression, limit.max(upper));
+        for Record { timestamp, key, value, headers, .. } in self.records()? {
+            let key = key.as_deref();
+            let value = value.as_deref();
+            if let Some(part) = parts.last_mut()
+                && part.has_room_for(timestamp, key, value, &headers)
+            {
                 part.append(timestamp, key, value, &headers);
-                parts.push(part);
+                continue;
             }
+            let upper = BatchBuilder::upper_bound(key, value, &headers);
+            let mut part = BatchBuilder::new(compression, limit.max(upper));
+            part.append(timestamp, key, value, &headers);
+            parts.push(part);
         }
         Ok(parts)
     }

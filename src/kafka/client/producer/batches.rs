@@ -6,8 +6,8 @@ use retrial_config::InFlightLimit;
 use super::{
     accumulator::Accumulator,
     answers::{AttemptFailure, PartitionAnswer},
-    batch::BatchId,
-    delivery::{BatchOutcome, Fate, SendError},
+    batch::{BatchId, ProducerBatch},
+    delivery::{BatchOutcome, Delivery, Fate, Part, SendError},
     idempotence::{Idempotence, SentBatch, SequenceGap},
     waiters::Waiters,
 };
@@ -336,19 +336,51 @@ impl Batches {
             _ => Ok(parts),
         });
         let parts = parts.expect("the producer reads what it wrote itself");
-        if let Some(idempotence) = &mut self.idempotence {
-            idempotence.forget(&whole);
-        }
-        let delivery = whole.delivery.clone();
+        let delivery = self.forget(&whole);
         let ids = self.accumulator.replace(whole, parts, self.idempotence.as_mut());
-        let mut first = 0;
-        let mut split = Vec::with_capacity(ids.len());
-        for id in ids {
-            let part = self.accumulator.batch(id).expect("stored just above");
-            split.push((first, Arc::clone(&part.delivery)));
-            first += part.count;
+        delivery.resolve(BatchOutcome::Split(self.parts(&ids)));
+    }
+
+    /// Lets kafkajs choose partitions again, as it does for each attempt (`sendMessages`). Returns those that get records.
+    ///
+    /// Departure: a batch with a sequence number stays as long as its partition exists.
+    pub(crate) fn choose_again(
+        &mut self,
+        metadata: &Metadata,
+        now: Instant,
+    ) -> Vec<TopicPartition> {
+        let mut chosen = Vec::new();
+        for id in self.accumulator.to_choose(metadata, now) {
+            let Some(parts) = self.accumulator.choose(id, metadata) else { continue };
+            self.accumulator.dequeue(id);
+            let whole = self.accumulator.finish(id).expect("queued batches are stored");
+            let delivery = self.forget(&whole);
+            let ids = self.accumulator.move_to(&whole, parts);
+            let parts = self.parts(&ids);
+            chosen.extend(parts.iter().map(|part| part.partition.clone()));
+            delivery.resolve(BatchOutcome::Split(parts));
         }
-        delivery.resolve(BatchOutcome::Split(split));
+        chosen
+    }
+
+    /// Forgets the sequence number of a batch that others replace, and returns its delivery.
+    fn forget(&mut self, whole: &ProducerBatch) -> Arc<Delivery> {
+        if let Some(idempotence) = &mut self.idempotence {
+            idempotence.forget(whole);
+        }
+        Arc::clone(&whole.delivery)
+    }
+
+    /// Returns where the records of a batch are that these have replaced.
+    fn parts(&self, ids: &[BatchId]) -> Vec<Part> {
+        let mut first = 0;
+        let mut parts = Vec::with_capacity(ids.len());
+        for batch in ids.iter().filter_map(|id| self.accumulator.batch(*id)) {
+            let partition = batch.partition.clone();
+            parts.push(Part { first, partition, delivery: Arc::clone(&batch.delivery) });
+            first += batch.count;
+        }
+        parts
     }
 }
 

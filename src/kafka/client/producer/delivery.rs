@@ -52,8 +52,17 @@ pub(crate) enum BatchOutcome {
         log_append_time: Option<Timestamp>,
     },
     Failed(SendError),
-    /// The batch was split into batches that begin at these record indices, ascending from 0.
-    Split(Vec<(i32, Arc<Delivery>)>),
+    /// The records went into other batches, in their order.
+    Split(Vec<Part>),
+}
+
+/// A batch with neighbouring records of an earlier one.
+#[derive(Clone, Debug)]
+pub(crate) struct Part {
+    /// The index of its first record in the earlier batch.
+    pub(crate) first: i32,
+    pub(crate) partition: TopicPartition,
+    pub(crate) delivery: Arc<Delivery>,
 }
 
 #[derive(Debug, Default)]
@@ -100,7 +109,7 @@ impl Delivery {
             let mut slot = None;
             let outcome = std::future::poll_fn(|cx| delivery.poll_outcome(cx, &mut slot)).await;
             if let BatchOutcome::Split(parts) = outcome {
-                open.extend(parts.into_iter().map(|(_, part)| part));
+                open.extend(parts.into_iter().map(|part| part.delivery));
             }
         }
     }
@@ -128,7 +137,8 @@ impl SendFuture {
         SendFuture { delivery, slot: None, index, partition, timestamp }
     }
 
-    /// Returns the partition chosen for the record, which is known before the acknowledgement.
+    /// Returns the partition chosen for the record, which is known before the acknowledgement. A retry of kafkajs may
+    /// choose another one.
     pub fn partition(&self) -> &TopicPartition {
         &self.partition
     }
@@ -150,8 +160,9 @@ impl Future for SendFuture {
                     }));
                 }
                 BatchOutcome::Split(parts) => {
-                    let part = parts.partition_point(|(first, _)| *first <= this.index) - 1;
-                    let (first, delivery) = parts[part].clone();
+                    let part = parts.partition_point(|part| part.first <= this.index) - 1;
+                    let Part { first, partition, delivery } = parts[part].clone();
+                    this.partition = partition;
                     this.index -= first;
                     this.delivery = delivery;
                     this.slot = None;

@@ -7,9 +7,9 @@
 //! | librdkafka | CRC-32(key) modulo partitions; an empty key is none | stays for 10 ms |
 //! | kafkajs | as Java | the next one for each record |
 //!
-//! Each new partition for records without a key is drawn at random, in kafkajs only the first. Departure: the adaptive
-//! part of KIP-794, which prefers brokers with shorter queues, is missing: `partitioner.adaptive.partitioning.enable`
-//! behaves as `false`.
+//! Each new partition for records without a key is drawn at random, in kafkajs only the first. kafkajs also chooses
+//! again for each retry. Departure: the adaptive part of KIP-794, which prefers brokers with shorter queues, is missing:
+//! `partitioner.adaptive.partitioning.enable` behaves as `false`.
 
 use rand::Rng as _;
 
@@ -139,6 +139,15 @@ impl StickyPartitioner {
         if over {
             self.switch(partitions);
         }
+    }
+
+    /// Returns the partition whose turn it is, and goes on to the next one.
+    pub(crate) fn take_turn(&mut self, partitions: &[PartitionMetadata]) -> i32 {
+        let is_led =
+            |number: &i32| partitions.get(*number as usize).is_some_and(|it| it.leader.is_some());
+        let number = self.current.filter(is_led).unwrap_or_else(|| self.switch(partitions));
+        self.switch(partitions);
+        number
     }
 
     /// Chooses among the partitions with a known leader; if there is none, among all, and batches wait for a leader.

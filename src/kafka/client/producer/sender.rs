@@ -81,6 +81,12 @@ impl Sender {
             self.batches.waiters.wake();
         }
         self.batches.renumber();
+        if self.batches.config.library == ClientLibrary::Kafkajs {
+            let chosen = self.batches.choose_again(self.cluster.metadata(), now);
+            if let Some(transactions) = &mut self.transactions {
+                chosen.iter().for_each(|partition| transactions.add_partition(partition));
+            }
+        }
         let batches_wait = self.run_transactions(now);
         self.batches.expire(now);
         if self.transactions.is_some() && self.batches.has_failures() {

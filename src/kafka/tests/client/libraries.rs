@@ -1,6 +1,6 @@
 //! Differences of librdkafka and kafkajs from the Java client.
 
-use super::*;
+use super::{broker::Trouble, *};
 
 const GROUP: (&str, &str) = ("group.id", "g");
 
@@ -98,4 +98,29 @@ fn kafkajs_sends_heartbeats_only_while_its_program_calls_it() {
         consumer.heartbeat().await.unwrap();
         assert_eq!(bench.broker.heartbeats(), before + 1);
     });
+}
+
+/// Sends a record. Returns the number of records in each partition, and the partition of the acknowledgement.
+async fn retried_by_kafkajs(bench: &Bench, record: ProducerRecord) -> (Vec<usize>, i32) {
+    let settings = Settings::new(Side::Producer).read_by(ClientLibrary::Kafkajs);
+    let config = ProducerConfig::from_settings(&settings).unwrap();
+    let producer = Producer::new(&bench.env, &bench.bootstrap(), config, None);
+    let told = producer.send(record).await.unwrap().await.unwrap().partition;
+    assert!(!bench.broker.values(told.partition as usize).is_empty());
+    ((0..2).map(|partition| bench.broker.values(partition).len()).collect(), told.partition)
+}
+
+#[test]
+fn kafkajs_chooses_the_partition_again_for_a_retry() {
+    for (key, partition, moves) in
+        [(None, None, true), (Some("k"), None, false), (None, Some(1), false)]
+    {
+        let script = Script { produce: [(1, Trouble::LoseAnswer)].into(), ..Script::default() };
+        with_broker(2, script, move |bench| async move {
+            let record = ProducerRecord { key: key.map(Bytes::from), partition, ..record("0") };
+            let (counts, told) = retried_by_kafkajs(&bench, record).await;
+            assert_eq!(counts[told as usize], if moves { 1 } else { 2 });
+            assert_eq!(counts.iter().sum::<usize>(), 2);
+        });
+    }
 }

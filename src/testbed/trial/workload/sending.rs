@@ -136,9 +136,12 @@ impl Sending {
     }
 
     fn ended(&mut self, (sent, result): (Sent, Result<RecordMetadata, SendError>)) {
-        let Sent { id, invoked, partition } = sent;
+        let Sent { id, invoked, mut partition } = sent;
         let (outcome, offset) = match result {
-            Ok(metadata) => (Outcome::Ok, metadata.offset),
+            Ok(metadata) => {
+                partition = Some(metadata.partition);
+                (Outcome::Ok, metadata.offset)
+            }
             Err(SendError { error, fate }) => {
                 self.failed.push(id.clone());
                 let error = error.failure();
