@@ -110,7 +110,7 @@ pub const IDLE_MEMBERS: Campaign = Campaign {
 };
 
 /// An unclean election cuts logs, while members are slow. Each replica crashes once: after two such elections in turn
-/// KIP-320 may miss records too (`scenarios/historical/RATES.md`).
+/// KIP-320 may miss records too, also in Apache Kafka (`lost_in_place` in `checker/causes/never.rs`).
 pub const TRUNCATED_MEMBERS: Campaign = Campaign {
     name: "members-truncated",
     claim: "a group skips no record that stays in the log, whatever one unclean election cuts off",

@@ -517,9 +517,15 @@ impl<'a> Index<'a> {
         group.is_some_and(|group| !group.members.iter().any(|member| self.is_running(member)))
     }
 
-    /// True if the machine's program is running at the end.
+    /// True if the machine's program is running at the end. A fault may strike the links of a program that has ended.
     pub(super) fn is_running(&self, node: &str) -> bool {
-        let last = self.history.events.iter().rev().find(|event| *event.node == *node);
+        let mut own = self.history.events.iter().rev().filter(|event| *event.node == *node);
+        let last = own.find(|event| {
+            !matches!(
+                event.kind.machine(),
+                Some(MachineEvent::Fault { .. } | MachineEvent::Healed { .. })
+            )
+        });
         last.is_some_and(|last| !last.kind.is_stop())
     }
 

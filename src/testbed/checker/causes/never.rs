@@ -61,7 +61,8 @@ pub(crate) fn why_never<'a>(
     let dropped = match (delivered, &commit) {
         (Some(delivered), _) => why_undone(index, group, place, delivered, commit.as_ref()),
         (None, Some(commit)) => {
-            if let Some(lost) = lost_before(index, owed.acked, commit.event) {
+            let lost = lost_before(index, owed.acked, commit.event);
+            if let Some(lost) = lost.or_else(|| lost_in_place(index, group, place, commit.event)) {
                 return (Missed { cause: Some(lost.cause), replaced: true, ..missed }, None);
             }
             Some((why_passed_unread(index, group, place.0, commit), None))
@@ -117,6 +118,23 @@ pub(crate) fn lost_before(
     lost_by_election(index.replicas.partition(acked.partition)?, acked.offset, commit)
 }
 
+/// Returns how the log lost another record that the group had received at this offset before `passed`.
+///
+/// After two unclean elections in turn the first leader's records are back. KIP-320 does not take a consumer back to them:
+/// the leader answers with the end of an earlier epoch than that of the position, and the consumer compares only offsets.
+fn lost_in_place(
+    index: &Index<'_>,
+    group: &str,
+    (partition, offset): (&TopicPartition, Offset),
+    passed: EventId,
+) -> Option<LostByElection> {
+    let created = index.incarnations.at(partition, passed).created();
+    let entries = index.ledgers.group(group)?.get(partition)?.get(&offset)?;
+    let polls = entries.iter().flat_map(|entry| &entry.delivered);
+    let poll = polls.filter(|poll| (created..passed).contains(*poll)).max()?;
+    lost_by_election(index.replicas.partition(partition)?, offset, *poll)
+}
+
 /// Returns why a commit passed a record that was not done yet. `delivered` is the last poll before it that returned the
 /// record.
 pub(crate) fn why_committed(
@@ -132,7 +150,9 @@ pub(crate) fn why_committed(
         return Cause::ResetToLatest;
     }
     let Some(delivered) = delivered else {
-        return why_passed_unread(index, group, place.0, commit);
+        let lost = lost_in_place(index, group, place, commit.event);
+        return lost
+            .map_or_else(|| why_passed_unread(index, group, place.0, commit), |it| it.cause);
     };
     let dropped = why_dropped(index, group, place, delivered, Some(commit));
     dropped.map_or(Cause::Unexplained, |(cause, _)| cause)
@@ -156,7 +176,8 @@ pub(crate) fn why_begun_behind(
     let mut commits = index.commits_in(group, owed.acked.partition, incarnation);
     let set = commits.find(|commit| commit.upto == start && commit.event < event.id);
     let lost = set.and_then(|it| lost_before(index, owed.acked, it.event));
-    match (set, lost) {
+    let place = (owed.acked.partition, owed.acked.offset);
+    match (set, lost.or_else(|| lost_in_place(index, group, place, event.id))) {
         (_, Some(lost)) => lost.cause,
         (Some(set), None) => match why_passed_unread(index, group, owed.acked.partition, set) {
             Cause::CommittedBeforeProcessing => Cause::Unexplained,

@@ -27,7 +27,9 @@ pub(crate) fn lost_by_election(
     let appended = lost.event;
     // A leader that does not know its successor yet appends records after the election.
     let mut later = partition.takeovers.iter().filter(|takeover| takeover.epoch > lost.batch.epoch);
-    let takeover = later.find(|takeover| takeover.start <= offset)?;
+    let shorter = later.clone().find(|takeover| takeover.start <= offset);
+    let takeover =
+        shorter.or_else(|| later.find(|it| brings_back(partition, it, offset, appended)))?;
     let mut why = Vec::new();
     tell_ends(partition, takeover, &mut why);
     if let (Some(stop), Some(previous)) = (takeover.stop, takeover.previous) {
@@ -64,6 +66,18 @@ pub(crate) fn lost_by_election(
         None => Cause::TruncatedAfterElection,
     };
     Some(LostByElection { cause, election: takeover.event, why })
+}
+
+/// True if the election is unclean, and its leader has a record at the offset from before the append. An earlier election
+/// had taken that record out of the log.
+fn brings_back(
+    partition: &Partition<'_>,
+    takeover: &Takeover<'_>,
+    offset: Offset,
+    appended: EventId,
+) -> bool {
+    let own = partition.replicas.get(&**takeover.leader).and_then(|replica| replica.log.at(offset));
+    takeover.how == Some(ElectionKind::Unclean) && own.is_some_and(|placed| placed.event < appended)
 }
 
 /// Adds how far the replicas had fetched: `b2, b3 had fetched up to 10`.
