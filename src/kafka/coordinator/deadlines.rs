@@ -46,6 +46,20 @@ impl<K: Ord + Clone> Deadlines<K> {
         self.times.contains_key(key)
     }
 
+    /// Keeps a deadline that has passed, for an owner that can handle it only later.
+    pub(crate) fn park(&mut self, key: K) {
+        self.set(key, Instant::FAR_FUTURE);
+    }
+
+    /// Removes a parked deadline. Returns false if it was moved or cancelled meanwhile.
+    pub(crate) fn unpark(&mut self, key: &K) -> bool {
+        let is_parked = self.times.get(key).is_some_and(|times| times.due == Instant::FAR_FUTURE);
+        if is_parked {
+            self.cancel(key);
+        }
+        is_parked
+    }
+
     /// Removes a deadline, if it is set.
     pub(crate) fn cancel(&mut self, key: &K) {
         if let Some(times) = self.times.remove(key) {

@@ -45,8 +45,9 @@ fn refuse(code: ResponseError) -> ConsumerGroupHeartbeatResponse {
 /// Tells the coordinator which topics the group's regular expressions match, of those that this client may describe. The
 /// members get their partitions with later heartbeats.
 async fn find(services: &Services, call: &Call<'_>, group: &str, patterns: Vec<StrBytes>) {
-    let image = services.metadata.applied_image();
+    // With a version that is newer than the image, the coordinator would not look again for a topic in between.
     let version = services.metadata.published().0 - 1;
+    let image = services.metadata.applied_image();
     let found = services.context.compute(move || {
         let names = image.topics().map(|topic| &topic.name);
         let names: Vec<&TopicName> = names.collect();

@@ -61,7 +61,7 @@ impl ShareGroup {
     }
 
     /// Initializes the states that the group's coordinator asks for. Partitions without an entry in `starts` have no
-    /// start yet.
+    /// start yet, unless they were added to a topic that the group reads.
     pub(crate) async fn initialize(
         &self,
         asked: &ShareAnswer,
@@ -69,7 +69,8 @@ impl ShareGroup {
     ) -> Result<Results, Refusal> {
         let results =
             self.perform::<InitializeShareGroupStateRequest>(&asked.partitions, |place| {
-                let start = starts.get(&place).copied().unwrap_or(-1);
+                let first = if asked.known_topics.contains(&place.0) { 0 } else { -1 };
+                let start = starts.get(&place).copied().unwrap_or(first);
                 StateOperation::Initialize { state_epoch: asked.state_epoch, start }
             });
         let results = results.await;

@@ -67,6 +67,8 @@ impl Shares {
             return Ok(Arc::clone(led));
         }
         let led = Led::load(key, (partition, epoch), Arc::clone(&self.persister), &self.errands);
+        // A group that always has a session would keep the logs of deleted topics open.
+        own.retain(|_, led| !led.partition.is_retired());
         own.insert(place, Arc::clone(&led));
         Ok(led)
     }

@@ -125,11 +125,10 @@ impl GroupCoordinator {
                 }
             }
             Write::Commit(commit) => self.commit_written(now, commit, result, effects),
-            Write::ShareGroup(change) => {
-                if result.is_ok() {
-                    self.share_change_written(*change, effects);
-                }
-            }
+            Write::ShareGroup(change) => match result {
+                Ok(()) => self.share_change_written(*change, effects),
+                Err(_) => self.share_change_lost(now, *change),
+            },
             Write::EndTransaction { producer, result: ended } => {
                 if result.is_ok() {
                     self.transaction_ended(producer, ended, effects);

@@ -44,6 +44,21 @@ struct Waiting {
 pub(crate) struct Changes(BTreeMap<GroupId, Waiting>);
 
 impl Input {
+    /// Returns the deadline of a member, if its end is the input.
+    pub(in crate::group) fn deadline(&self, group: &GroupId) -> Option<Deadline> {
+        let (key, member): (fn(GroupId, MemberId) -> Deadline, _) = match self {
+            Input::SessionEnded(member) => (Deadline::Member, member),
+            Input::RevocationEnded(member) => (Deadline::Revocation, member),
+            Input::ClassicWaitEnded(member, RemovalReason::SyncTimeout) => {
+                (Deadline::MemberSync, member)
+            }
+            Input::ClassicWaitEnded(member, _) => (Deadline::MemberJoin, member),
+            Input::Share(ShareInput::SessionEnded(member)) => (Deadline::ShareMember, member),
+            _ => return None,
+        };
+        Some(key(group.clone(), member.clone()))
+    }
+
     /// Returns the answer to a request that cannot be handled.
     pub(crate) fn refused(&self, error: ResponseError) -> Option<Effect> {
         let (request, response) = match self {

@@ -1,5 +1,7 @@
 //! The epochs of a group, and the target assignment for each.
 
+use std::collections::BTreeSet;
+
 use super::{
     Assignor,
     assignor::{Problem, Reader},
@@ -58,11 +60,23 @@ impl Draft<'_> {
         };
         let all: SortedSet<Uuid> = topics.iter().flatten().copied().collect();
         let counts: SortedMap<Uuid, i32> = all.into_iter().filter_map(count).collect();
-        let readers = self.members.values().zip(topics).map(|(member, topics)| Reader {
-            id: &member.id,
-            instance_id: member.details.instance_id.as_deref(),
-            topics,
-            target: self.targets.get(&member.id).map_or_else(Partitions::new, |it| (**it).clone()),
+        // After an upgrade the targets are what the assignor of a client made. It may have given a partition to several
+        // members, or one that does not exist.
+        let mut given = BTreeSet::new();
+        let readers = self.members.values().zip(topics).map(|(member, topics)| {
+            let mut target =
+                self.targets.get(&member.id).map_or_else(Partitions::new, |it| (**it).clone());
+            target.retain(|topic, numbers| {
+                let all = 0..counts.get(topic).copied().unwrap_or_default();
+                numbers.retain(|number| all.contains(number) && given.insert((*topic, *number)));
+                !numbers.is_empty()
+            });
+            Reader {
+                id: &member.id,
+                instance_id: member.details.instance_id.as_deref(),
+                topics,
+                target,
+            }
         });
         let readers = readers.collect();
         Problem { readers, topics: counts, is_homogeneous: self.is_homogeneous() }

@@ -118,12 +118,16 @@ impl ConsumerGroup {
             ConsumerRecord::Group(value) => self.epoch = value.unwrap_or_default(),
             ConsumerRecord::Topics(value) => self.has_topics_record = value.is_some(),
             ConsumerRecord::Member(id, Some(details)) => {
+                self.forget_instance(id);
                 if let Some(instance) = &details.instance_id {
                     self.static_members.insert(instance.clone(), id.clone());
                 }
                 self.member_mut(id).details = details.clone();
             }
-            ConsumerRecord::Member(id, None) => self.remove(id),
+            ConsumerRecord::Member(id, None) => {
+                self.forget_instance(id);
+                self.members.remove(id);
+            }
             ConsumerRecord::Target(value) => {
                 let none = TargetEpoch { epoch: -1, made_at: Timestamp(0) };
                 self.target = value.unwrap_or(none);
@@ -156,8 +160,9 @@ impl ConsumerGroup {
         Arc::make_mut(self.members.entry(id.clone()).or_insert_with(new))
     }
 
-    fn remove(&mut self, id: &MemberId) {
-        let Some(member) = self.members.remove(id) else { return };
+    /// Frees the instance id of a member that leaves, or that may name another one.
+    fn forget_instance(&mut self, id: &MemberId) {
+        let Some(member) = self.members.get(id) else { return };
         // A static member that came back has another id by now.
         if let Some(instance) = &member.details.instance_id
             && self.static_members.get(instance) == Some(id)

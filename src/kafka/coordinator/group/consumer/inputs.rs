@@ -4,7 +4,7 @@ use super::{
     answer::{HeartbeatAnswer, Refusal},
     change::Input,
     draft::{Change, Draft, Surroundings},
-    group::{ConsumerGroup, JOINING, Member},
+    group::{AWAY, ConsumerGroup, JOINING, Member},
     patterns::SEARCH_PAUSE,
     request::check,
     search::FoundTopics,
@@ -27,7 +27,7 @@ use crate::{
 };
 
 /// The time after which the coordinator tries again what a timer could not write.
-const REMOVAL_BACKOFF: Duration = Duration::from_millis(500);
+pub(in crate::group) const REMOVAL_BACKOFF: Duration = Duration::from_millis(500);
 
 impl GroupCoordinator {
     /// Handles ConsumerGroupHeartbeat. `new_member` is random, and becomes the id of a member without one.
@@ -73,6 +73,10 @@ impl GroupCoordinator {
         if matches!(input, Input::ClassicDeadline(_)) && !self.groups.contains_key(group) {
             return;
         }
+        // A request that came in time may wait before the deadline, and then moves or cancels it.
+        if let Some(key) = input.deadline(group).filter(|_| self.changes.contains(group.as_str())) {
+            self.deadlines.park(key);
+        }
         let Some(input) = self.changes.hold(group, input, effects) else { return };
         match input {
             Input::Share(input) => self.take_share_input(now, group, input, effects),
@@ -111,7 +115,9 @@ impl GroupCoordinator {
         effects: &mut Vec<Effect>,
     ) {
         for input in self.changes.end(group, append) {
-            self.take_input(now, group, input, effects);
+            if input.deadline(group).is_none_or(|key| self.deadlines.unpark(&key)) {
+                self.take_input(now, group, input, effects);
+            }
         }
     }
 
@@ -388,9 +394,12 @@ impl GroupCoordinator {
         member: MemberId,
     ) {
         let key = Deadline::Revocation(group.clone(), member);
-        match known
-            .filter(|it| it.assignment.progress == MemberState::Unrevoked && !it.is_classic())
-        {
+        // A static member that is away has nothing left to give up.
+        match known.filter(|it| {
+            it.assignment.progress == MemberState::Unrevoked
+                && it.assignment.epoch != AWAY
+                && !it.is_classic()
+        }) {
             Some(known) => {
                 let timeout = millis(known.details.rebalance_timeout_ms);
                 self.deadlines.set(key, now.instant + timeout);

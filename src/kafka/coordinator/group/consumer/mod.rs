@@ -40,5 +40,6 @@ pub(super) use change::{Changes, Input};
 pub(super) use commit::Committer;
 pub(super) use draft::{Change, Metadata};
 pub(super) use group::{ConsumerGroup, hash_of_topics};
+pub(super) use inputs::REMOVAL_BACKOFF;
 pub use observed::LoggedGroups;
 pub use search::{FoundTopics, find_topics};

@@ -72,9 +72,14 @@ impl Draft<'_> {
         self.renew_epoch(has_changed || self.lacks(&assignable));
         self.renew_target(&assignable);
         let member = &self.group.members[&id];
-        let is_new = member.assignment.partitions != member.target;
+        // The target assignment may be older than the member's subscription.
+        let mut partitions = member.target.clone();
+        partitions.retain(|id, _| {
+            self.image.topic_by_id(*id).is_some_and(|it| member.details.topics.contains(&it.name))
+        });
+        let is_new = member.assignment.partitions != partitions;
         if is_new || body.subscribed_topic_names.is_some() {
-            response.assignment = Some(to_wire(&member.target));
+            response.assignment = Some(to_wire(&partitions));
         }
         response.member_epoch = self.group.target.epoch;
         response.heartbeat_interval_ms = self.config.heartbeat_interval.as_millis() as i32;
@@ -82,12 +87,12 @@ impl Draft<'_> {
             let assignment = Assignment {
                 epoch: response.member_epoch,
                 previous_epoch: member.assignment.epoch,
-                partitions: member.target.clone(),
+                partitions,
             };
             self.write(ShareRecord::Assignment(id, Some(assignment)));
         } else if body.member_epoch != response.member_epoch {
             // The member has missed the last answer.
-            response.assignment = Some(to_wire(&member.target));
+            response.assignment = Some(to_wire(&partitions));
         }
         Ok(ShareAnswer { heartbeat: response, ..self.initialize_missing() })
     }

@@ -16,7 +16,7 @@ use crate::{
     fields::fits_record,
     group::{
         Effect, GroupCoordinator, GroupResponse,
-        consumer::{Input, Refusal},
+        consumer::{Input, REMOVAL_BACKOFF, Refusal},
         effect::observe,
         turn::Deadline,
         writes::{Answer, Deferred, WaitReason, Write},
@@ -125,7 +125,7 @@ impl GroupCoordinator {
     fn commit_share_change(
         &mut self,
         now: Now,
-        change: ShareChange,
+        mut change: ShareChange,
         answer: Option<Deferred>,
         effects: &mut Vec<Effect>,
     ) {
@@ -139,6 +139,7 @@ impl GroupCoordinator {
         let records = change.records.iter().map(|record| record.encode(&change.id));
         let content = Content::Records(records.collect());
         // From now on no group of another kind gets the name.
+        change.is_first = !self.share_groups.contains_key(&change.id);
         self.share_groups.entry(change.id.clone()).or_default();
         self.changes.begin(&change.id, self.writes.next_token());
         self.append(now, Write::ShareGroup(Box::new(change)), content, answer, effects);
@@ -150,7 +151,7 @@ impl GroupCoordinator {
         change: ShareChange,
         effects: &mut Vec<Effect>,
     ) {
-        let ShareChange { id, group, records, events } = change;
+        let ShareChange { id, group, records, events, .. } = change;
         for record in records {
             if let ShareRecord::Member(member, None) = record {
                 self.deadlines.cancel(&Deadline::ShareMember(id.clone(), member));
@@ -161,6 +162,22 @@ impl GroupCoordinator {
             Some(group) => self.share_groups.insert(id, group),
             None => self.share_groups.remove(&id),
         };
+    }
+
+    /// Frees the name of a group whose first change was lost. Tries again to remove a member whose session has ended.
+    pub(in crate::group) fn share_change_lost(&mut self, now: Now, change: ShareChange) {
+        if change.is_first {
+            self.share_groups.remove(&change.id);
+        }
+        for event in change.events {
+            if let GroupChange::MemberLeft {
+                member, reason: RemovalReason::SessionTimeout, ..
+            } = event
+            {
+                let key = Deadline::ShareMember(change.id.clone(), MemberId(member));
+                self.deadlines.set(key, now.instant + REMOVAL_BACKOFF);
+            }
+        }
     }
 
     /// Applies a record of the log.
@@ -240,6 +257,6 @@ impl Draft<'_> {
     fn finish(self) -> ShareChange {
         let Draft { id, group, records, events, .. } = self;
         let group = (records.last() != Some(&ShareRecord::Group(None))).then_some(group);
-        ShareChange { id: id.clone(), group, records, events }
+        ShareChange { id: id.clone(), group, is_first: false, records, events }
     }
 }

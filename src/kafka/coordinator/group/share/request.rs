@@ -31,6 +31,9 @@ pub struct ShareAnswer {
     pub heartbeat: ShareGroupHeartbeatResponse,
     /// The partitions whose state the shell must initialize or delete.
     pub partitions: Partitions,
+    /// The topics that the group had before a heartbeat. Their new partitions begin at offset 0, whatever
+    /// `share.auto.offset.reset` says, so that the group misses none of their first records.
+    pub known_topics: SortedSet<Uuid>,
     /// The epoch of new states.
     pub state_epoch: i32,
 }
@@ -47,6 +50,8 @@ pub(crate) struct ShareChange {
     pub id: GroupId,
     /// `None` if the group is deleted.
     pub(super) group: Option<Arc<ShareGroup>>,
+    /// True if the records are the first ones of the group.
+    pub(super) is_first: bool,
     pub(super) records: Vec<ShareRecord>,
     pub(super) events: Vec<GroupChange>,
 }

@@ -24,7 +24,11 @@ impl Draft<'_> {
                 }
             }
         }
-        if missing.is_empty() { ShareAnswer::default() } else { self.initialize(missing) }
+        if missing.is_empty() {
+            return ShareAnswer::default();
+        }
+        let known_topics = initialized.keys().chain(initializing.keys()).copied().collect();
+        ShareAnswer { known_topics, ..self.initialize(missing) }
     }
 
     pub(super) fn initialize(&mut self, partitions: Partitions) -> ShareAnswer {

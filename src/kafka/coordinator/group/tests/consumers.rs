@@ -287,6 +287,98 @@ fn a_member_that_keeps_its_partitions_for_too_long_is_removed() {
 }
 
 #[test]
+fn a_heartbeat_that_waits_for_a_change_is_in_time() {
+    coordinator().with_one_consumer().plays(expect![[r#"
+        tick 43s
+        hold
+        in b topics=u
+            + g b reads u
+            + g epoch 3
+            + g b shall have []
+            + g target 3
+            + g b stable in 3 []
+        in a
+        tick 3s
+        flow
+            * b joined
+            * rebalance: epoch 3 begins: b joined
+            * reconciling 3 t-0:a t-1:a
+            b <- epoch 3 []
+            + g a stable in 3 [t-0@2 t-1@2]
+            * assignment 3 t-0:a t-1:a
+            a <- epoch 3
+        show
+            Stable 3 of 3 with 2 members by uniform
+    "#]]);
+}
+
+#[test]
+fn a_static_member_that_is_away_need_not_give_up_partitions() {
+    coordinator().plays(expect![[r#"
+        topics t=2
+        in a topics=t instance=i rebalance=10000
+            + g a reads t
+            + g epoch 2
+            + g a shall have [t-0 t-1]
+            + g target 2
+            + g a stable in 2 [t-0@2 t-1@2]
+            * a joined
+            * rebalance: epoch 2 begins: a joined
+            * assignment 2 t-0:a t-1:a
+            a <- epoch 2 [t-0 t-1]
+        in b topics=t
+            + g b reads t
+            + g epoch 3
+            + g a shall have [t-0]
+            + g b shall have [t-1]
+            + g target 3
+            + g b unreleased in 3 []
+            * b joined
+            * rebalance: epoch 3 begins: b joined
+            * reconciling 3 t-0:a t-1:a
+            b <- epoch 3 []
+        in a
+            + g a unrevoked in 2 [t-0@2] without [t-1@2]
+            * reconciling 3 t-0:a -t-1:a
+            a <- epoch 2 [t-0]
+        away a
+            + g a unrevoked in -2 [t-0@0]
+            * reconciling 3 t-0:a
+            a <- epoch -2
+        tick 20s
+    "#]]);
+}
+
+#[test]
+fn a_member_that_names_another_instance_id_frees_the_first() {
+    coordinator().plays(expect![[r#"
+        in a topics=t instance=i
+            + g a reads t
+            + g epoch 2
+            + g a shall have []
+            + g target 2
+            + g a stable in 2 []
+            * a joined
+            * rebalance: epoch 2 begins: a joined
+            * assignment 2
+            a <- epoch 2 []
+        in a topics=t epoch=0 instance=j
+            + g a reads t
+            a <- epoch 2 []
+        in b topics=t instance=i
+            + g b reads t
+            + g epoch 3
+            + g b shall have []
+            + g target 3
+            + g b stable in 3 []
+            * b joined
+            * rebalance: epoch 3 begins: b joined
+            * reconciling 3
+            b <- epoch 3 []
+    "#]]);
+}
+
+#[test]
 fn a_silent_member_is_removed() {
     coordinator().with_one_consumer().plays(expect![[r#"
         tick 45s

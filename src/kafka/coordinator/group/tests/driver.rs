@@ -113,6 +113,8 @@ impl Kind for Groups {
             }
             "restart" => driver.restart(options),
             "describe" => driver.told.push(Names.described(&driver.coordinator.describe("g"))),
+            "share" => driver.share(names[0], options),
+            "stated" => driver.stated(names),
             _ => driver.play_for_consumers(input),
         }
     }

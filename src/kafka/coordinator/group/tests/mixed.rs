@@ -524,3 +524,35 @@ fn a_removal_that_is_lost_is_tried_again() {
             * reconciling 3 t-1:x
     "#]]);
 }
+
+#[test]
+fn an_upgrade_keeps_no_partition_that_does_not_exist() {
+    coordinator().with_one_joining().plays(expect![[r#"
+        topics t=2
+        tick 3s
+            at 3.000s
+            * generation 1 [a~1]
+            a <- join a~1 generation 1 range leader a~1 [a~1]
+        sync a a=t-7,t-8
+            + g generation 1 a~1:t-7,t-8
+            * assignment 1 t-7:a t-8:a
+            a <- sync t-7,t-8
+        in x topics=t
+            + g removed
+            + g a~1 reads t as a classic member
+            + g epoch 1
+            + g a~1 shall have [t-7 t-8]
+            + g target 1
+            + g a~1 stable in 1 [t-7@1 t-8@1]
+            + g x reads t
+            + g epoch 2
+            + g a~1 shall have [t-0]
+            + g x shall have [t-1]
+            + g target 2
+            + g x stable in 2 [t-1@2]
+            * x joined
+            * rebalance: epoch 2 begins: x joined
+            * reconciling 2 t-1:x t-7:a t-8:a
+            x <- epoch 2 [t-1]
+    "#]]);
+}

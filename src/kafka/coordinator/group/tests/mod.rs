@@ -11,6 +11,7 @@ mod properties;
 mod rebalancing;
 mod restarting;
 mod retention;
+mod shares;
 mod show;
 mod static_members;
 mod transactions;

@@ -6,10 +6,11 @@ use kafka_protocol::messages::{
 use retrial_events::OffsetReach;
 use retrial_transcript::error_name;
 
-use super::*;
+use super::{super::share::ShareAnswer, *};
 use crate::records::{
     Record,
-    consumer::{ConsumerRecord, Owned},
+    consumer::{ConsumerRecord, Owned, Partitions},
+    share::ShareRecord,
 };
 
 pub struct Names;
@@ -53,7 +54,8 @@ impl Names {
 
     pub fn response(&self, response: &GroupResponse) -> String {
         match response {
-            GroupResponse::Share(answer) => format!("{answer:?}"),
+            GroupResponse::Share(Ok(answer)) => share(answer),
+            GroupResponse::Share(Err(refusal)) => error_name(refusal.error.code()),
             GroupResponse::Join(join) => self.join(join),
             GroupResponse::Sync(sync) if sync.error_code != 0 => {
                 format!("sync {}", error_name(sync.error_code))
@@ -134,6 +136,11 @@ impl Names {
     }
 
     fn record(&self, record: &Record) -> String {
+        if let Some((group, record)) =
+            ShareRecord::decode(record.key.clone(), record.value.clone()).unwrap()
+        {
+            return format!("{group} {}", share_record(&record));
+        }
         match GroupRecord::decode(record.key.clone(), record.value.clone()).unwrap() {
             GroupRecord::Offset { group, partition, value: Some(value) } => {
                 format!("{group} {partition}@{}", value.offset)
@@ -270,12 +277,8 @@ fn consumer(record: &ConsumerRecord) -> String {
             format!("{member} reads {}{pattern}{classic}", topics.join(","))
         }
         ConsumerRecord::Target(Some(target)) => format!("target {}", target.epoch),
-        ConsumerRecord::MemberTarget(member, Some(partitions)) => {
-            let names = partitions.iter().flat_map(|(topic, partitions)| {
-                let name = topic_name(*topic);
-                partitions.iter().map(move |number| format!("{name}-{number}"))
-            });
-            format!("{member} shall have [{}]", names.collect::<Vec<_>>().join(" "))
+        ConsumerRecord::MemberTarget(member, Some(it)) => {
+            format!("{member} shall have {}", named(it))
         }
         ConsumerRecord::Assignment(member, Some(it)) => {
             let revoking = match it.revoking.is_empty() {
@@ -297,6 +300,52 @@ fn consumer(record: &ConsumerRecord) -> String {
         ConsumerRecord::Target(None) => "target removed".into(),
         ConsumerRecord::Topics(_) => "topics removed".into(),
         ConsumerRecord::Group(None) => "removed".into(),
+    }
+}
+
+fn named(partitions: &Partitions) -> String {
+    let names = partitions.iter().flat_map(|(topic, partitions)| {
+        let name = topic_name(*topic);
+        partitions.iter().map(move |number| format!("{name}-{number}"))
+    });
+    format!("[{}]", names.collect::<Vec<_>>().join(" "))
+}
+
+fn share(answer: &ShareAnswer) -> String {
+    let mut shown = format!("epoch {}", answer.heartbeat.member_epoch);
+    if let Some(assignment) = &answer.heartbeat.assignment {
+        let topics = assignment.topic_partitions.iter();
+        let topics = topics.map(|it| (it.topic_id, it.partitions.iter().copied().collect()));
+        shown += &format!(" {}", named(&topics.collect()));
+    }
+    if !answer.partitions.is_empty() {
+        shown += &format!(" initialize {}", named(&answer.partitions));
+    }
+    for topic in answer.known_topics.iter().filter(|it| answer.partitions.contains_key(*it)) {
+        shown += &format!(", {} at 0", topic_name(*topic));
+    }
+    shown
+}
+
+fn share_record(record: &ShareRecord) -> String {
+    match record {
+        ShareRecord::Member(member, Some(details)) => {
+            let topics: Vec<&str> = details.topics.iter().map(|topic| topic.as_str()).collect();
+            format!("{member} reads {}", topics.join(","))
+        }
+        ShareRecord::Group(Some(value)) => format!("epoch {}", value.epoch),
+        ShareRecord::Target(Some(target)) => format!("target {}", target.epoch),
+        ShareRecord::MemberTarget(member, Some(it)) => format!("{member} shall have {}", named(it)),
+        ShareRecord::Assignment(member, Some(it)) => {
+            format!("{member} in {} {}", it.epoch, named(&it.partitions))
+        }
+        ShareRecord::States(Some(it)) => {
+            format!("states {}, asked for {}", named(&it.initialized), named(&it.initializing))
+        }
+        ShareRecord::Member(member, None) => format!("{member} removed"),
+        ShareRecord::Assignment(member, None) => format!("{member} has nothing"),
+        ShareRecord::MemberTarget(member, None) => format!("{member} shall have nothing"),
+        other => format!("{other:?}"),
     }
 }
 
