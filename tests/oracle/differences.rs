@@ -26,7 +26,7 @@ const fn only_here(case: Text, here: Text, because: Text) -> Difference {
 
 const GROUPS: Text = "the newer group protocols are missing";
 const VOTERS: Text = "the voters are fixed, and are the brokers of one process";
-const RELEASE: Text = "metadata of later releases is not read";
+const RELEASE: Text = "a new cluster has the metadata of Kafka 4.0";
 const REASON: Text = "the answer says why, where Kafka's has no text";
 const TRIALS: Text = "no client reads it, and the packets of trials stay as they are";
 const LOGGERS: Text = "the levels of loggers cannot be changed";
@@ -40,23 +40,22 @@ pub const MEANT: &[Difference] = &[
     only_kafka("api_versions", "88 0", GROUPS),
     only_kafka("api_versions", "89 0", GROUPS),
     only_kafka("api_versions", "93 0", GROUPS),
-    only_kafka("api_versions", "streams.version", GROUPS),
+    only_kafka("api_versions", "streams.version is", GROUPS),
     both(
         "api_versions",
-        "share.version",
-        "share.version",
+        "share.version is",
+        "share.version is",
         "records that are given up go to no topic",
     ),
     only_kafka("api_versions", "RaftVoter", VOTERS),
     only_kafka("api_versions", "94 0", VOTERS),
-    only_kafka("api_versions", "kraft.version", VOTERS),
-    both("api_versions", "metadata.version", "metadata.version", RELEASE),
+    only_kafka("api_versions", "kraft.version is", VOTERS),
+    both("api_versions", "metadata.version is", "metadata.version is", RELEASE),
     both("rights", "GroupAuthorizationFailed", "the client may not describe it", REASON),
     only_kafka("rights", "TransactionalIdAuthorizationFailed", REASON),
     both("describe_quorum", "name: \"CONTROLLER\"", "name: \"PLAINTEXT\"", VOTERS),
     both("malformed", "37 bytes", "the connection is closed", "texts are read as UTF-8 alone"),
     both("malformed", "the connection is closed", "25 bytes", ANSWERED),
-    both("update_features", "versions 7-33", "versions 7-25", RELEASE),
     both("update_features", "from 33 to 7", "from 25 to 7", RELEASE),
     both("create_topics", "are registered or some", "are registered.", CORDONED),
     both("alter_configs", "UnknownServerError", "Unknown operations type 9", ANSWERED),

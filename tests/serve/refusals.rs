@@ -73,20 +73,27 @@ fn a_broker_of_another_cluster_is_refused() {
     assert_says(&refused_in(data.path(), &[]), &["broker-2", "belongs to cluster"]);
 }
 
-/// Formerly the broker waited for ever, because its controller refused to register it.
-#[test]
-fn data_in_the_format_of_a_newer_kafka_is_refused() {
+/// Returns a copy of a directory that `kafka-storage format` has prepared.
+fn formatted(fixture: &str) -> tempfile::TempDir {
     let data = tempfile::tempdir().unwrap();
     let formatted = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let formatted = formatted.join("tests/fixtures/formatted-by-kafka-4.4/broker-1");
+    let formatted = formatted.join("tests/fixtures").join(fixture).join("broker-1");
     let log = "__cluster_metadata-0";
     fs::create_dir_all(data.path().join("broker-1").join(log)).unwrap();
     for file in ["meta.properties", &format!("{log}/00000000000000000000-0000000000.checkpoint")] {
         fs::copy(formatted.join(file), data.path().join("broker-1").join(file)).unwrap();
     }
+    data
+}
+
+/// Formerly the broker waited for ever, because its controller refused to register it.
+#[test]
+fn data_in_the_format_of_a_newer_kafka_than_4_4_is_refused() {
+    Served::start_in(formatted("formatted-by-kafka-4.4").path(), 1, &[]).stop();
+    let data = formatted("formatted-for-kafka-4.5");
     let mut starting = Starting::start(&["--data", data.path().to_str().unwrap()]);
     let complaint = starting.complaint();
-    assert_says(&complaint, &["newer release of Kafka", "metadata.version is 33 (25 at most"]);
+    assert_says(&complaint, &["newer release of Kafka", "metadata.version is 34 (33 at most"]);
     assert_eq!(starting.end(), (Some(1), String::new()));
 }
 

@@ -6,9 +6,10 @@ use kafka_protocol::messages::{
     delete_acls_request::DeleteAclsFilter,
     delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl},
 };
+use retrial_metadata::METADATA_VERSION;
 use retrial_security::{
     Acl, AclFilter, CLUSTER_NAME, Choice, Operation, PatternChoice, PatternType, Permission,
-    ResourceType,
+    ResourceType, Subnet,
 };
 
 use super::{
@@ -19,6 +20,8 @@ use crate::prelude::*;
 
 /// Records that one request may write (`QuorumController.MAX_RECORDS_PER_USER_OP`).
 const MAX_RECORDS: usize = 10_000;
+/// The level of `metadata.version` from which the host of an entry may be a subnet.
+const SUBNETS_SINCE: i16 = 32;
 
 impl Controller {
     /// Answers CreateAcls.
@@ -35,7 +38,7 @@ impl Controller {
         let mut new: Vec<Acl> = Vec::new();
         let results = request.body.creations.iter().map(|creation| {
             let result = AclCreationResult::default();
-            match acl(creation) {
+            match acl(creation).and_then(|acl| self.check_host(&acl.host).map(|()| acl)) {
                 Ok(_) if records.len() == MAX_RECORDS => {
                     refused(result, ResponseError::PolicyViolation, too_many())
                 }
@@ -52,6 +55,24 @@ impl Controller {
         let response = CreateAclsResponse::default().with_results(results.collect());
         let response = ControllerResponse::CreateAcls(response);
         self.decide(now, request.token, Decision { records, response }, effects);
+    }
+
+    /// Checks the host of a new entry (`AclControlManager.validateHostPattern`).
+    fn check_host(&self, host: &str) -> Result<(), Refusal> {
+        let level = self.image.features().get(METADATA_VERSION).copied().unwrap_or_default();
+        if host.is_empty() {
+            refuse(ResponseError::InvalidRequest, "Host pattern cannot be null or empty")
+        } else if !host.contains('/') {
+            Ok(())
+        } else if level < SUBNETS_SINCE {
+            let message =
+                "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.";
+            refuse(ResponseError::UnsupportedVersion, message)
+        } else if Subnet::parse(host).is_none() {
+            refuse(ResponseError::InvalidRequest, format!("Invalid CIDR notation '{host}'"))
+        } else {
+            Ok(())
+        }
     }
 
     /// Answers DeleteAcls with the entries that its filters removed.

@@ -28,6 +28,20 @@ struct ConfigResourceName {
     name: StrBytes,
 }
 
+/// Refuses a topic for the records that a share group gives up (KIP-1191). An operator would rely on it, and it would stay
+/// empty.
+fn check_dead_letters(
+    before: &SortedMap<String, String>,
+    after: &SortedMap<String, String>,
+) -> Result<(), Refusal> {
+    const NAME: &str = "errors.deadletterqueue.topic.name";
+    if after.get(NAME).is_none_or(|topic| topic.is_empty() || before.get(NAME) == Some(topic)) {
+        return Ok(());
+    }
+    let message = format!("{NAME} is not supported: records that are given up go to no topic.");
+    refuse(ResponseError::InvalidConfig, message)
+}
+
 /// Checks that a topic may have these settings on top of its broker's. Segments may be small only in trials.
 pub(crate) fn check_topic_settings(
     given: &[(String, Option<String>)],
@@ -167,6 +181,7 @@ impl Controller {
                     self.config.broker.share.check_group(&own).map_err(|(_, why)| why)
                 });
                 checked.map_err(|message| (ResponseError::InvalidConfig, message))?;
+                check_dead_letters(before, &after)?;
             }
         }
         self.check_presence(&resource)?;

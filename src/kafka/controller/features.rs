@@ -1,6 +1,7 @@
 //! Changes of the cluster's features, such as `transaction.version` (KIP-584).
 
 use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
+use retrial_metadata::METADATA_VERSION;
 
 use super::{
     Controller, ControllerResponse, Effect, Refusal, Request, refuse, state::Decision, wire,
@@ -10,8 +11,8 @@ use crate::prelude::*;
 /// `FeatureUpdate.UpgradeType`; 2 is a safe downgrade, 3 an unsafe one.
 const UPGRADE: i8 = 1;
 const DOWNGRADES: [i8; 2] = [2, 3];
-/// `MetadataVersion.FEATURE_NAME`.
-const METADATA_VERSION: &str = "metadata.version";
+/// `KRaftVersion.FEATURE_NAME`.
+const KRAFT_VERSION: &str = "kraft.version";
 
 impl Controller {
     /// Changes all features in the request, or none.
@@ -59,6 +60,8 @@ impl Controller {
                 .to_owned()
         } else if level > now && kind != UPGRADE {
             "Can't downgrade to a newer version.".to_owned()
+        } else if level < now && name == KRAFT_VERSION {
+            "Can't downgrade the version of this feature.".to_owned()
         } else if level < now && name == METADATA_VERSION {
             let message = format!(
                 "Unsupported {name} downgrade from {now} to {level}. Refusing to perform the requested \

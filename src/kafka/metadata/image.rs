@@ -12,7 +12,7 @@ use super::{
 };
 
 /// Kafka writes this feature first, because it determines how later records are read.
-const METADATA_VERSION: &str = "metadata.version";
+pub const METADATA_VERSION: &str = "metadata.version";
 
 /// A topic with its partitions and its own settings.
 #[derive(Clone, PartialEq, Eq, Debug)]

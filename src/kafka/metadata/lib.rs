@@ -7,7 +7,7 @@ mod record;
 mod registration;
 
 pub use delta::PartitionDelta;
-pub use image::{Image, TopicImage};
+pub use image::{Image, METADATA_VERSION, TopicImage};
 pub use quota::{ClientQuotas, QuotaEntity, QuotaValue, quota_type};
 pub use record::{ConfigResource, MetadataRecord};
 pub use registration::{

@@ -1,5 +1,7 @@
 //! One access control entry, with the resources that it is about (`AclBinding`).
 
+use crate::subnet::Subnet;
+
 /// The name of the only resource of type CLUSTER.
 pub const CLUSTER_NAME: &str = "kafka-cluster";
 
@@ -89,7 +91,7 @@ pub struct Acl {
     pub pattern_type: PatternType,
     /// `User:alice`, or `User:*` for every user.
     pub principal: String,
-    /// An IP address, or `*`.
+    /// An IP address, a subnet, or `*`.
     pub host: String,
     pub operation: Operation,
     pub permission: Permission,
@@ -107,7 +109,9 @@ impl Acl {
     /// True if the entry is about this user at this host.
     pub fn is_about(&self, principal: &str, host: &str) -> bool {
         (self.principal == principal || self.principal == EVERY_USER)
-            && (self.host == host || self.host == WILDCARD)
+            && (self.host == host
+                || self.host == WILDCARD
+                || Subnet::parse(&self.host).is_some_and(|it| it.contains(host)))
     }
 
     /// True if the entry decides about the operation. To allow an operation may allow others too, as

@@ -18,6 +18,7 @@ mod principal;
 mod sasl;
 mod scram;
 mod scram_exchange;
+mod subnet;
 
 pub use acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
 pub use acls::Acls;
@@ -28,3 +29,4 @@ pub use plain::PlainUsers;
 pub use principal::Principal;
 pub use sasl::{Exchange, Mechanism};
 pub use scram::{ScramCredential, ScramMechanism, random_bytes};
+pub use subnet::Subnet;

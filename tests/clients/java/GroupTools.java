@@ -62,6 +62,8 @@ public class GroupTools {
         consumerGroups("--list");
         run("kafka-features", FeatureCommand::main, "disable --feature group.version");
         run("kafka-features", FeatureCommand::main, "upgrade --feature group.version=1");
+        run("kafka-features", FeatureCommand::main, "upgrade --release-version 4.4");
+        run("kafka-features", FeatureCommand::main, "downgrade --feature kraft.version=0");
     }
 
     /** Starts a member that reads the topic with the name of its protocol. Returns when it has committed all of it. */

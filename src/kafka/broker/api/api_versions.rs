@@ -46,12 +46,12 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
 
 /// Adds the features, as `ApiVersionsResponse.createApiVersionsResponse` does.
 fn add_features(services: &Services, version: i16, response: &mut ApiVersionsResponse) {
-    let supported = supported_features(&services.config).map(|feature| {
-        // Older clients cannot read a minimum of 0 (KAFKA-17011).
-        let min = if version < 4 { feature.min.max(1) } else { feature.min };
+    // Older clients cannot read a minimum of 0 (KAFKA-17492).
+    let supported = supported_features(&services.config).filter(|it| version >= 4 || it.min > 0);
+    let supported = supported.map(|feature| {
         SupportedFeatureKey::default()
             .with_name(text(&feature.name))
-            .with_min_version(min)
+            .with_min_version(feature.min)
             .with_max_version(feature.max)
     });
     let image = services.metadata.applied_image();

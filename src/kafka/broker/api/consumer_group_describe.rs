@@ -3,12 +3,18 @@
 use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup;
 
 use crate::api::{operations, prelude::*};
+use crate::metadata::features::has_consumer_groups;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 1 };
 
 pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let request: ConsumerGroupDescribeRequest = call.request()?;
     let mut response = ConsumerGroupDescribeResponse::default();
+    if !has_consumer_groups(&services.config, services.metadata.applied_image().features()) {
+        let refused = request.group_ids.into_iter();
+        response.groups = refused.map(|it| refuse(it, ResponseError::UnsupportedVersion)).collect();
+        return call.answer(&response);
+    }
     let mut described = Vec::with_capacity(request.group_ids.len());
     for group in request.group_ids {
         if let Err(code) = call.check(Operation::Describe, Resource::Group(&group)) {

@@ -1,20 +1,35 @@
 //! The features of a cluster, such as `metadata.version`, and the levels that this broker supports.
 
-use retrial_metadata::BrokerFeature;
+use retrial_metadata::{BrokerFeature, METADATA_VERSION};
 use retrial_types::SortedMap;
 
 use crate::config::NodeConfig;
 
-/// The supported levels of each feature. A new cluster has the highest, which is that of Kafka 4.0
-/// (`MetadataVersion.IBP_4_0_IV3`, `EligibleLeaderReplicasVersion.ELRV_1`, `TransactionVersion.TV_2`).
-const FEATURES: [(&str, i16, i16); 5] = [
-    ("metadata.version", 7, 25),
-    ("eligible.leader.replicas.version", 0, 1),
-    (TRANSACTION_VERSION, 0, 2),
-    (GROUP_VERSION, 0, 1),
-    (SHARE_VERSION, 0, 1),
+/// The levels of one feature.
+struct Feature {
+    name: &'static str,
+    min: i16,
+    /// The level of a new cluster. The broker has all that it stands for.
+    first: i16,
+    /// The level of Kafka 4.4, to which an operator may raise it. The levels after `first` only allow requests and
+    /// settings. The broker does not offer those that it lacks, or refuses them.
+    max: i16,
+}
+
+const FEATURES: [Feature; 7] = [
+    // 25 is `IBP_4_0_IV3`. 30 allows cordoned directories, 32 subnets in ACLs, and 33 UnregisterController.
+    Feature { name: METADATA_VERSION, min: 7, first: 25, max: 33 },
+    Feature { name: "eligible.leader.replicas.version", min: 0, first: 1, max: 1 },
+    Feature { name: TRANSACTION_VERSION, min: 0, first: 2, max: 2 },
+    Feature { name: GROUP_VERSION, min: 0, first: 1, max: 1 },
+    // 2 allows topics for records that are given up (KIP-1191).
+    Feature { name: SHARE_VERSION, min: 0, first: 1, max: 2 },
+    // 1 allows AddRaftVoter and RemoveRaftVoter (KIP-853).
+    Feature { name: "kraft.version", min: 0, first: 0, max: 1 },
+    // 1 allows StreamsGroupHeartbeat (KIP-1071), which Kafka Streams sends only with `group.protocol=streams`.
+    Feature { name: "streams.version", min: 0, first: 0, max: 1 },
 ];
-/// `ShareVersion.FEATURE_NAME`. Level 2 would bring topics for records that are given up (KIP-1191).
+/// `ShareVersion.FEATURE_NAME`.
 pub(crate) const SHARE_VERSION: &str = "share.version";
 /// `TransactionVersion.FEATURE_NAME`.
 pub(crate) const TRANSACTION_VERSION: &str = "transaction.version";
@@ -35,20 +50,25 @@ pub(crate) fn has_consumer_groups(node: &NodeConfig, levels: &SortedMap<String, 
     !has(node, GROUP_VERSION) || levels.get(GROUP_VERSION).is_some_and(|level| *level >= 1)
 }
 
-/// Returns the features with which a broker registers.
+/// Returns the features with which a broker registers. In trials it supports no level after the first.
 pub(crate) fn supported_features(node: &NodeConfig) -> impl Iterator<Item = BrokerFeature> {
-    FEATURES.iter().filter(|(name, ..)| has(node, name)).map(|(name, min, max)| BrokerFeature {
-        name: (*name).to_owned(),
-        min: *min,
-        max: *max,
+    FEATURES.iter().filter(|it| has(node, it.name)).filter_map(|it| {
+        let max = if node.security.is_some() { it.max } else { it.first };
+        (max > 0).then(|| BrokerFeature { name: it.name.to_owned(), min: it.min, max })
     })
+}
+
+/// Returns the features of a new cluster, each with its level.
+pub(crate) fn first_levels(node: &NodeConfig) -> impl Iterator<Item = (&'static str, i16)> {
+    let features = FEATURES.iter().filter(|it| has(node, it.name) && it.first > 0);
+    features.map(|it| (it.name, it.first))
 }
 
 /// Checks that this broker knows the levels of the cluster's features. The error names those that are newer.
 pub(crate) fn check(levels: &SortedMap<String, i16>) -> Result<(), String> {
     let newer = levels.iter().filter_map(|(name, level)| {
-        let known = FEATURES.iter().find(|(known, ..)| known == name);
-        let max = known.map_or(0, |(.., max)| *max);
+        let known = FEATURES.iter().find(|known| known.name == name);
+        let max = known.map_or(0, |known| known.max);
         (*level > max).then(|| format!("{name} is {level} ({max} at most is supported)"))
     });
     let newer: Vec<_> = newer.collect();

@@ -21,7 +21,7 @@ use crate::prelude::*;
 use crate::{
     config::{InitialTopic, NodeConfig},
     metadata::{
-        features::{TRANSACTION_VERSION, supported_features},
+        features::{TRANSACTION_VERSION, first_levels},
         store::Loaded,
     },
 };
@@ -79,9 +79,9 @@ impl ActiveController {
             initial_topics,
         };
         let transactions = node.behaviour.transactions.transaction_version.level();
-        let levels = supported_features(node).map(|feature| MetadataRecord::FeatureLevel {
-            level: if feature.name == TRANSACTION_VERSION { transactions } else { feature.max },
-            name: feature.name,
+        let levels = first_levels(node).map(|(name, level)| MetadataRecord::FeatureLevel {
+            level: if name == TRANSACTION_VERSION { transactions } else { level },
+            name: name.to_owned(),
         });
         let groups = node.share_groups.iter().flat_map(|(group, settings)| {
             settings.iter().map(|(name, value)| MetadataRecord::Config {

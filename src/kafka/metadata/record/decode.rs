@@ -34,8 +34,8 @@ impl MetadataRecord {
         let kind = take_varint(input)?;
         let version = take_varint(input)?;
         let record = match (kind, version) {
-            (kind::REGISTER_BROKER, 0..=3) => take_broker(input, version)?,
-            (kind::REGISTRATION_CHANGE, 0..=2) => take_registration_change(input)?,
+            (kind::REGISTER_BROKER, 0..=4) => take_broker(input, version)?,
+            (kind::REGISTRATION_CHANGE, 0..=3) => take_registration_change(input)?,
             (kind::PARTITION, 0..=2) => take_partition(input, version)?,
             (kind::PARTITION_CHANGE, 0..=2) => take_partition_change(input)?,
             (kind, 0) => {

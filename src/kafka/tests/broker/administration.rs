@@ -1,11 +1,13 @@
 //! Operators' requests to the controller, sent to another broker: the response, the change and the errors.
 
 use kafka_protocol::messages::{
-    BrokerId, describe_quorum_response::ReplicaState as QuorumReplica,
+    BrokerId, create_acls_request::AclCreation,
+    describe_quorum_response::ReplicaState as QuorumReplica,
     update_features_request::FeatureUpdateKey,
 };
+use retrial_security::Authorizer;
 
-use super::{quorum::quorum, *};
+use super::{configs::adjust, quorum::quorum, *};
 
 /// `t-0` is on brokers 1 and 2; broker 1 is preferred.
 const SHAPE: Shape = Shape { brokers: 3, controllers: 0, change: on_two };
@@ -314,6 +316,7 @@ fn features_go_up_and_down_as_far_as_every_broker_knows_them() {
             ("metadata.version", 24, 2, invalid),
             (version, 1, 9, invalid),
             (version, 1, 2, 0),
+            ("group.version", 0, 2, 0),
         ] {
             let answer = wire.ask(2, &update(name, level, kind)).await;
             assert_eq!(answer.error_code, code, "{name} {level} {kind}: {answer:?}");
@@ -323,5 +326,46 @@ fn features_go_up_and_down_as_far_as_every_broker_knows_them() {
         let level = |name: &str| told.iter().find(|one| one.name.as_str() == name);
         assert_eq!(level(version).unwrap().max_version_level, 1);
         assert!(level("metadata.version").is_some());
+        let describe =
+            ConsumerGroupDescribeRequest::default().with_group_ids(vec![GroupId(text("g"))]);
+        let refused = wire.ask(1, &describe).await.groups.remove(0);
+        assert_eq!(refused.error_code, ResponseError::UnsupportedVersion.code());
     });
+}
+
+#[test]
+fn the_levels_of_kafka_4_4_allow_subnets_in_acls_and_no_topic_for_dead_letters() {
+    let secured = |node: &mut NodeConfig| {
+        let authorizer = Some(Authorizer { allow_if_no_acl: true, ..Authorizer::default() });
+        node.security = Some(Arc::new(Security { authorizer, ..Security::default() }));
+    };
+    with_a_changed(secured, |_, _, mut wire| async move {
+        let refused = wire.ask(3, &allow_from("10.0.0.0/8")).await.results.remove(0);
+        assert_eq!(refused.error_code, ResponseError::UnsupportedVersion.code());
+        let updates = [("metadata.version", 33), ("share.version", 2)].map(|(name, level)| {
+            FeatureUpdateKey::default().with_feature(text(name)).with_max_version_level(level)
+        });
+        let upgrade = UpdateFeaturesRequest::default().with_feature_updates(updates.into());
+        assert_eq!(wire.ask(2, &upgrade).await.error_code, 0);
+        let invalid = ResponseError::InvalidRequest.code();
+        for (host, code) in [("10.0.0.0/8", 0), ("10.0.0.0/33", invalid), ("", invalid)] {
+            assert_eq!(wire.ask(3, &allow_from(host)).await.results[0].error_code, code, "{host}");
+        }
+        let change = [("errors.deadletterqueue.topic.name", 0, Some("dlq.g"))];
+        let refused = wire.ask(1, &adjust((32, "g"), &change)).await.responses.remove(0);
+        assert_eq!(refused.error_code, ResponseError::InvalidConfig.code());
+    });
+}
+
+/// Returns the request that lets alice read `t` from a host.
+fn allow_from(host: &'static str) -> CreateAclsRequest {
+    let creation = AclCreation::default()
+        .with_resource_type(2)
+        .with_resource_name(text("t"))
+        .with_resource_pattern_type(3)
+        .with_principal(text("User:alice"))
+        .with_host(text(host))
+        .with_operation(3)
+        .with_permission_type(3);
+    CreateAclsRequest::default().with_creations(vec![creation])
 }

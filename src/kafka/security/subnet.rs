@@ -1,0 +1,49 @@
+//! A range of IP addresses as the host of an ACL: `10.0.0.0/8` (`CidrUtils`).
+
+use core::net::IpAddr;
+
+/// The addresses that begin with the same bits.
+#[derive(Clone, Copy, Debug)]
+pub struct Subnet {
+    address: IpAddr,
+    bits: u32,
+}
+
+impl Subnet {
+    /// Reads an address, a slash and a number of bits.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (address, bits) = text.split_once('/')?;
+        let subnet = Subnet { address: address.parse().ok()?, bits: bits.parse().ok()? };
+        let most = if subnet.address.is_ipv4() { u32::BITS } else { u128::BITS };
+        (subnet.bits <= most).then_some(subnet)
+    }
+
+    /// True if the host is one of the addresses. A listener for IPv6 shows a client of IPv4 as `::ffff:10.0.0.1`.
+    pub(crate) fn contains(self, host: &str) -> bool {
+        let same_bits = match (self.address, host.parse().map(|host: IpAddr| host.to_canonical())) {
+            (IpAddr::V4(own), Ok(IpAddr::V4(host))) => {
+                (own.to_bits() ^ host.to_bits()).leading_zeros()
+            }
+            (IpAddr::V6(own), Ok(IpAddr::V6(host))) => {
+                (own.to_bits() ^ host.to_bits()).leading_zeros()
+            }
+            _ => return false,
+        };
+        same_bits >= self.bits
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_subnet_has_the_addresses_of_its_family_with_its_first_bits() {
+        let has = |subnet, host| Subnet::parse(subnet).unwrap().contains(host);
+        assert!(has("10.0.0.9/31", "10.0.0.8") && !has("10.0.0.9/31", "10.0.0.10"));
+        assert!(has("0.0.0.0/0", "::ffff:200.0.0.1") && !has("0.0.0.0/0", "::1"));
+        assert!(has("2001:db8::/32", "2001:db8:1::1") && !has("2001:db8::/32", "2001:db9::"));
+        let wrong = ["10.0.0.0/33", "::/129", "10.0.0/8", "10.0.0.0/", "host/8", "10.0.0.0"];
+        assert!(wrong.iter().all(|text| Subnet::parse(text).is_none()));
+    }
+}
