@@ -148,8 +148,9 @@ const ON_A_FILE: &[Sysno] = &[
     Sysno::sync_file_range,
 ];
 
-/// These are held, and never wait.
-const LOOKS_AT_FILES: &[Sysno] = &[
+/// These never wait and take no time, so the shortcut of `trap` may answer them. An interpreter makes thousands of them.
+const FREE: &[Sysno] = &[
+    Sysno::getpid,
     Sysno::openat,
     FSTATAT,
     Sysno::fstat,
@@ -161,8 +162,8 @@ const LOOKS_AT_FILES: &[Sysno] = &[
     Sysno::lstat,
 ];
 
-pub(crate) fn looks_at_files(number: u32) -> bool {
-    LOOKS_AT_FILES.iter().any(|call| call.id() as u32 == number)
+pub(crate) fn is_free(number: u32) -> bool {
+    FREE.iter().any(|call| call.id() as u32 == number)
 }
 
 /// The last two concern files only.

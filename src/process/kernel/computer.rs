@@ -18,6 +18,9 @@ const MEMORY: u64 = 4 << 30;
 /// The files under `/proc/self` that say only what the process itself has decided.
 const OF_ITS_OWN: [&str; 6] = ["auxv", "cmdline", "environ", "exe", "fd", "maps"];
 
+/// Each path at which a program finds another file than this computer's begins with one of these.
+pub(crate) const MADE_UP: [&str; 5] = ["/dev/", "/etc/", "/proc", "/sys", JVMS];
+
 /// The file that a program finds at a path.
 enum Content {
     /// This computer's file.
@@ -56,6 +59,9 @@ impl Kernel {
     }
 
     fn content(&self, path: &str) -> Content {
+        if !MADE_UP.iter().any(|beginning| path.starts_with(beginning)) {
+            return Content::Real;
+        }
         let kilobytes = MEMORY / 1024;
         Content::Text(match path {
             "/dev/urandom" | "/dev/random" => return Content::Random,

@@ -8,17 +8,35 @@ use crate::{
     kernel::{Kernel, On, Reply, Thread, ThreadState, Wait},
 };
 
-/// Where threads wait for each other.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Place {
-    /// An address in the memory of one process.
-    Own(Pid, u64),
-    /// An offset in a file whose memory several processes may share, each at another address.
-    Shared { file: u64, offset: u64 },
+/// The size of the smallest page of memory.
+const PAGE: u64 = 4096;
+
+/// Where threads wait for each other: an address in the memory of a process.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Place {
+    pub process: Pid,
+    pub address: u64,
+    /// True if the program may have the same memory at another address, or in another process.
+    pub may_be_shared: bool,
+}
+
+impl Place {
+    /// True if both are the same memory. Asks the system only where it must, because that lists all of a process's memory.
+    fn is(self, other: Place) -> bool {
+        if self.process == other.process && self.address == other.address {
+            return true;
+        }
+        let may_be = self.may_be_shared && other.may_be_shared;
+        may_be
+            && self.address % PAGE == other.address % PAGE
+            && files::shared_memory(self.process, self.address).is_some_and(|shared| {
+                files::shared_memory(other.process, other.address) == Some(shared)
+            })
+    }
 }
 
 /// A thread waits at this place for somebody who wakes one of these bits.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Futex {
     place: Place,
     bits: u32,
@@ -28,12 +46,6 @@ pub(crate) struct Futex {
 
 /// `FUTEX_BITSET_MATCH_ANY`.
 const ANY: u32 = u32::MAX;
-
-/// Returns the place behind an address of a process, which may share that part of its memory.
-pub(crate) fn place(process: Pid, address: u64) -> Place {
-    let shared = files::shared_memory(process, address);
-    shared.map_or(Place::Own(process, address), |(file, offset)| Place::Shared { file, offset })
-}
 
 impl Kernel {
     pub fn futex(&mut self, call: &Call) -> Result<Reply, Errno> {
@@ -77,11 +89,8 @@ impl Kernel {
 
     /// Returns the place behind an address of the thread whose turn it is.
     fn place(&self, address: u64, operation: i32) -> Place {
-        let process = self.thread().process;
-        if operation & libc::FUTEX_PRIVATE_FLAG != 0 {
-            return Place::Own(process, address);
-        }
-        place(process, address)
+        let may_be_shared = operation & libc::FUTEX_PRIVATE_FLAG == 0;
+        Place { process: self.thread().process, address, may_be_shared }
     }
 
     /// Reads a deadline on one of the program's clocks.
@@ -116,7 +125,7 @@ impl Kernel {
         let mut waiting: Vec<(u64, &mut Thread)> = Vec::new();
         for thread in &mut self.threads {
             if let ThreadState::Waiting(_, Wait { on: On::Futex(futex), .. }) = &thread.state
-                && futex.place == place
+                && futex.place.is(place)
                 && futex.bits & bits != 0
             {
                 waiting.push((futex.turn, thread));
@@ -136,7 +145,7 @@ impl Kernel {
             ThreadState::Waiting(_, Wait { on: On::Futex(futex), .. }) => Some(futex),
             _ => None,
         });
-        let here = futexes.filter(|futex| futex.place == from);
+        let here = futexes.filter(|futex| futex.place.is(from));
         here.take(count).map(|futex| futex.place = to).count()
     }
 

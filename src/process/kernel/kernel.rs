@@ -23,7 +23,7 @@ use crate::{
     futex::Futex,
     processes::{Birth, FIRST_NUMBER},
     signals::Alarm,
-    status::OwnFiles,
+    status::{self, OwnFiles},
     time::{CALL, LocalClock},
 };
 
@@ -36,8 +36,8 @@ pub(crate) const LARGEST_FOLDER: u64 = 2 << 30;
 /// After so many calls its folder is looked at.
 const CALLS_BETWEEN_LOOKS: u64 = 200_000;
 
-/// How often a thread may look at files in one turn. One that waits for a file must let time pass, and the others run.
-const FREE_CALLS: u32 = 1_000;
+/// How many free calls a thread may make in one turn. One that waits for a file must let time pass, and the others run.
+const FREE_CALLS: u64 = 1_000;
 
 /// How often a computing program is looked at, in real time.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -192,8 +192,6 @@ pub(crate) struct Kernel {
     pub threads: Vec<Thread>,
     /// The thread whose call is answered now.
     turn: usize,
-    /// How often it may still look at files within its turn.
-    free_calls: u32,
     /// Threads and processes that were started and have not made a call yet.
     pub births: Vec<Birth>,
     pub next_number: i32,
@@ -276,6 +274,8 @@ impl Kernel {
             filter: &filter,
         };
         let supervisor = Supervisor::start(&launch)?;
+        let folder = program.directory.canonicalize()?;
+        status::tell_of_foreign_files(&supervisor, &folder)?;
         if !supervisor.has_same_addresses() {
             observer.escaped(OTHER_ADDRESSES);
         }
@@ -306,7 +306,6 @@ impl Kernel {
             processes: vec![process],
             threads: vec![thread],
             turn: 0,
-            free_calls: 0,
             births: Vec::new(),
             next_number: FIRST_NUMBER + 1,
             waits: 0,
@@ -325,7 +324,7 @@ impl Kernel {
             was_asked_to_end: false,
             alarms: Vec::new(),
             exit: None,
-            folder: program.directory.canonicalize()?,
+            folder,
             own_files: OwnFiles::default(),
             printed: Printed::default(),
             calls: 0,
@@ -432,22 +431,23 @@ impl Kernel {
         Ok(())
     }
 
-    /// True if the call only looks at files, so that it takes no time and its thread goes on. An interpreter makes
-    /// thousands of them when it starts.
+    /// True if the call takes no time, and its thread goes on.
     fn keeps_turn(&self, call: &Call) -> bool {
-        self.free_calls > 0 && calls::looks_at_files(call.number)
+        self.supervisor.free_calls() > 0 && calls::is_free(call.number)
     }
 
     fn answer_at_once(&mut self, call: &Call) -> io::Result<()> {
-        self.free_calls -= 1;
-        if self.free_calls == 0 {
-            self.clock.now += u64::from(FREE_CALLS) * CALL;
+        let left = self.supervisor.free_calls().saturating_sub(1);
+        self.supervisor.set_free_calls(left);
+        if left == 0 {
+            self.clock.now += FREE_CALLS * CALL;
         }
+        self.supervisor.shorten(self.thread().process, call);
         match self.answer(call) {
             Ok(Reply::Value(value)) => self.supervisor.answer(call, value),
             Err(Errno(error)) => self.supervisor.answer(call, -i64::from(error)),
             Ok(Reply::Run) => self.supervisor.let_run(call),
-            Ok(other) => unreachable!("a look at files is answered with {other:?}"),
+            Ok(other) => unreachable!("a free call is answered with {other:?}"),
         }
     }
 
@@ -569,7 +569,8 @@ impl Kernel {
         self.supervisor.set_clock(self.clock_page());
         // After the other replies two threads may run, and which one calls first is chance.
         let runs_alone = matches!(reply, Reply::Value(_) | Reply::Run);
-        self.free_calls = if runs_alone { FREE_CALLS } else { 0 };
+        self.supervisor.set_free_calls(if runs_alone { FREE_CALLS } else { 0 });
+        self.supervisor.set_process_number(self.process().number);
         match reply {
             Reply::Value(value) => self.supervisor.answer(&call, value)?,
             Reply::Run => self.supervisor.let_run(&call)?,

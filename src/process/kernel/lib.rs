@@ -4,7 +4,8 @@
 //! This crate answers it as Linux does, with what `env` gives a machine. So a program cannot tell whether its world is
 //! simulated, and the same seed gives the same run.
 //!
-//! - **One thread runs at a time**, until its next held call that is no look at a file. Then the seed chooses who goes on (`kernel`).
+//! - **One thread runs at a time**, until its next held call that is no look at a file and no `getpid`. Then the seed
+//!   chooses who goes on (`kernel`).
 //! - **Time passes only while all threads wait**, and a little with each call and each look at a clock, because work
 //!   takes time (`time`).
 //! - **Files are real.** A program may write only in its own folder. Their times, numbers and order are

@@ -5,7 +5,7 @@ use retrial_trap::{Call, Pid};
 use crate::{
     Warden,
     errno::Errno,
-    futex,
+    futex::Place,
     kernel::{Kernel, On, Process, Reply, Thread, ThreadState, Wait},
 };
 
@@ -199,6 +199,8 @@ impl Kernel {
         let Some(number) = child.map(|child| child.number.into()) else { return Ok(()) };
         for thread in &mut self.threads {
             if matches!(thread.state, ThreadState::Lent(to) if to == process) {
+                // The turn is still the child's, also if a signal has ended it.
+                self.supervisor.set_free_calls(0);
                 self.supervisor.result(thread.id)?;
                 self.supervisor.return_from(thread.id, number)?;
                 thread.state = ThreadState::Running;
@@ -218,7 +220,7 @@ impl Kernel {
         }
         if clears != 0 {
             self.supervisor.wait_for_departure(process, clears);
-            self.wake(futex::place(process, clears), u32::MAX, 1);
+            self.wake(Place { process, address: clears, may_be_shared: true }, u32::MAX, 1);
         }
         self.threads.retain(|thread| thread.id != call.thread);
         Ok(())

@@ -6,7 +6,7 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     ffi::{OsStr, OsString},
-    fs,
+    fs, io,
     mem::offset_of,
     os::{
         fd::{AsRawFd, OwnedFd},
@@ -16,10 +16,11 @@ use std::{
         },
     },
     path::{Path, PathBuf},
+    sync::LazyLock,
     time::{Duration, UNIX_EPOCH},
 };
 
-use retrial_trap::Call;
+use retrial_trap::{Call, Foreign, Supervisor};
 use rustix::{
     fs::{AtFlags, CWD, Dir, FileType, Mode, OFlags, SeekFrom, Timespec, Timestamps, major, minor},
     process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open},
@@ -27,6 +28,7 @@ use rustix::{
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{
+    computer::MADE_UP,
     descriptors::Object,
     errno::Errno,
     files::descriptor_at,
@@ -47,6 +49,27 @@ const DATE_EVERY: u64 = SECOND / 10;
 
 /// The position behind the last entry of a folder. Every file system takes positions up to here.
 const END: u64 = 1 << 40;
+
+/// How much older than its folder a file must be to count as foreign, in seconds. The real clock may be set back.
+const OLDER: u64 = 10;
+
+/// The user and the group that own all of a program's files.
+static OWNER: LazyLock<(u32, u32)> =
+    LazyLock::new(|| (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw()));
+
+/// Tells the shortcut which files keep their content and status: those outside of the program's folder. A file that has
+/// not changed since the folder was made is one of them.
+pub(crate) fn tell_of_foreign_files(supervisor: &Supervisor, folder: &Path) -> io::Result<()> {
+    let except = [&MADE_UP.map(Path::new)[..], &[folder]].concat();
+    let made = birth(&fs::metadata(folder)?).unwrap_or_default();
+    let before = made.as_secs().saturating_sub(OLDER);
+    supervisor.set_foreign(&Foreign { except: &except, before })
+}
+
+/// Returns when a file was made, on the real clock; `None` if its file system does not know.
+fn birth(real: &fs::Metadata) -> Option<Duration> {
+    real.created().ok()?.duration_since(UNIX_EPOCH).ok()
+}
 
 /// A file that a call asks about, with the arguments of `fstatat`.
 #[derive(Clone, Copy)]
@@ -107,8 +130,8 @@ impl Status {
         all.set(offset_of!(stat, st_ino), self.inode.to_ne_bytes());
         all.set(offset_of!(stat, st_dev), self.device.to_ne_bytes());
         all.set(offset_of!(stat, st_nlink), self.links.to_ne_bytes());
-        all.set(offset_of!(stat, st_uid), rustix::process::geteuid().as_raw().to_ne_bytes());
-        all.set(offset_of!(stat, st_gid), rustix::process::getegid().as_raw().to_ne_bytes());
+        all.set(offset_of!(stat, st_uid), OWNER.0.to_ne_bytes());
+        all.set(offset_of!(stat, st_gid), OWNER.1.to_ne_bytes());
         all.set(offset_of!(stat, st_blksize), (BLOCK as u32).to_ne_bytes());
         all.set(offset_of!(stat, st_blocks), self.size.div_ceil(512).to_ne_bytes());
         for time in
@@ -130,8 +153,8 @@ impl Status {
         all.set(offset_of!(statx, stx_dev_major), major(self.device).to_ne_bytes());
         all.set(offset_of!(statx, stx_dev_minor), minor(self.device).to_ne_bytes());
         all.set(offset_of!(statx, stx_nlink), self.links.to_ne_bytes());
-        all.set(offset_of!(statx, stx_uid), rustix::process::geteuid().as_raw().to_ne_bytes());
-        all.set(offset_of!(statx, stx_gid), rustix::process::getegid().as_raw().to_ne_bytes());
+        all.set(offset_of!(statx, stx_uid), OWNER.0.to_ne_bytes());
+        all.set(offset_of!(statx, stx_gid), OWNER.1.to_ne_bytes());
         all.set(offset_of!(statx, stx_blksize), (BLOCK as u32).to_ne_bytes());
         all.set(offset_of!(statx, stx_blocks), self.size.div_ceil(512).to_ne_bytes());
         for time in [
@@ -170,8 +193,7 @@ pub(crate) struct OwnFiles {
 impl OwnFiles {
     /// Returns the number of a file. It comes from the file's first path, because the system's own depends on others.
     fn number(&mut self, file: OwnFile, real: &fs::Metadata) -> u64 {
-        let birth = real.created().ok().and_then(|birth| birth.duration_since(UNIX_EPOCH).ok());
-        *self.numbers.entry((real.ino(), birth)).or_insert_with(|| {
+        *self.numbers.entry((real.ino(), birth(real))).or_insert_with(|| {
             let first = first_number(&file.path);
             let uses = self.uses.entry(file.path).or_default();
             *uses += 1;

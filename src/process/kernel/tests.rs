@@ -282,6 +282,27 @@ os.rmdir('many')
 }
 
 #[test]
+fn the_shortcut_shows_nothing_of_this_computer() {
+    let script = "
+import os, time
+open('own', 'w').close()
+here = os.path.abspath('own')
+paths = ['own', here, '/' + here, here.replace('/', '/./'), os.open(here, os.O_RDONLY)]
+print({round(time.time() - os.stat(path).st_mtime) for path in paths})
+print({open(path).read() for path in ['/proc/uptime', '//proc/uptime', '/./proc/uptime']})
+start = time.time()
+print({os.getpid() for _ in range(1500)}, round(time.time() - start, 3))
+if os.fork() == 0:
+    print(os.getpid(), os.getpid())
+else:
+    os.wait()
+";
+    // The first thousand calls take 5 ms together, and the next one ends the turn.
+    let expected = "{0}\n{'864000.00 864000.00\\n'}\n{100} 0.005\n101 101\n";
+    assert_eq!(run_python(1, script).printed, expected);
+}
+
+#[test]
 fn nothing_under_proc_tells_of_this_computer() {
     let ran = run_program(1, "cat", &["/proc/self/io", "/proc/1/stat", "/proc/self/mountinfo"]);
     assert!(ran.printed.starts_with("rchar: 0\n"), "{ran:?}");

@@ -3,16 +3,6 @@
 //! They read the page before their own: nanoseconds of the monotonic clock, what the wall clock has more, and how much
 //! one reading takes. Each reading moves the clock by that, so that a loop which waits for a time comes to an end.
 
-use std::{
-    io,
-    os::fd::{AsRawFd, FromRawFd, OwnedFd},
-    ptr::NonNull,
-    sync::atomic::{AtomicU64, Ordering},
-};
-
-/// The size of a page. The code refers to the page before it by this distance.
-pub(crate) const PAGE: usize = 4096;
-
 /// The state of a program's clocks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ClockPage {
@@ -22,70 +12,6 @@ pub struct ClockPage {
     pub wall_ahead: u64,
     /// How much time one reading takes, in nanoseconds.
     pub step: u64,
-}
-
-/// Two pages that this process shares with all processes of a program: the data of their clocks, and their code.
-#[derive(Debug)]
-pub(crate) struct Clocks {
-    memory: OwnedFd,
-    data: NonNull<[AtomicU64; 3]>,
-}
-
-// SAFETY: the data are atomic numbers, which any thread may change.
-unsafe impl Send for Clocks {}
-// SAFETY: as above.
-unsafe impl Sync for Clocks {}
-
-impl Clocks {
-    pub fn new() -> io::Result<Self> {
-        // SAFETY: the name is a text that ends with a zero.
-        let memory = unsafe { libc::memfd_create(c"clocks".as_ptr(), libc::MFD_CLOEXEC) };
-        if memory < 0 {
-            return Err(io::Error::last_os_error());
-        }
-        // SAFETY: the kernel has just made it.
-        let memory = unsafe { OwnedFd::from_raw_fd(memory) };
-        let file = std::fs::File::from(memory);
-        file.set_len(2 * PAGE as u64)?;
-        std::os::unix::fs::FileExt::write_all_at(&file, code(), PAGE as u64)?;
-        let memory = OwnedFd::from(file);
-        let protection = libc::PROT_READ | libc::PROT_WRITE;
-        // SAFETY: the kernel chooses an address where nothing is.
-        let data = unsafe {
-            let nowhere = std::ptr::null_mut();
-            libc::mmap(nowhere, PAGE, protection, libc::MAP_SHARED, memory.as_raw_fd(), 0)
-        };
-        let data = NonNull::new(data).filter(|_| data != libc::MAP_FAILED);
-        let data = data.ok_or_else(io::Error::last_os_error)?.cast();
-        Ok(Clocks { memory, data })
-    }
-
-    pub fn memory(&self) -> &OwnedFd {
-        &self.memory
-    }
-
-    fn data(&self) -> &[AtomicU64; 3] {
-        // SAFETY: the page is mapped as long as `self` lives, and begins with these numbers.
-        unsafe { self.data.as_ref() }
-    }
-
-    pub fn monotonic(&self) -> u64 {
-        self.data()[0].load(Ordering::Relaxed)
-    }
-
-    pub fn set(&self, clock: ClockPage) {
-        let [monotonic, wall_ahead, step] = self.data();
-        monotonic.store(clock.monotonic, Ordering::Relaxed);
-        wall_ahead.store(clock.wall_ahead, Ordering::Relaxed);
-        step.store(clock.step, Ordering::Relaxed);
-    }
-}
-
-impl Drop for Clocks {
-    fn drop(&mut self) {
-        // SAFETY: nobody has a reference into the page any more.
-        unsafe { libc::munmap(self.data.as_ptr().cast(), PAGE) };
-    }
 }
 
 #[cfg(target_arch = "x86_64")]

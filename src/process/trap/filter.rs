@@ -28,6 +28,14 @@ pub struct Filter {
 /// the program; no descriptor below [`Filter::first_kept`] should be a socket.
 pub(crate) const REPORT: i32 = 3;
 
+/// The calls that the [`shortcut`](crate::shortcut) carries out. They are not held if their sixth argument, which they do
+/// not use, is [`MARK`].
+#[cfg(target_arch = "x86_64")]
+pub(crate) const ON_FILES: &[i64] = &[libc::SYS_openat, libc::SYS_newfstatat, libc::SYS_fstat];
+#[cfg(not(target_arch = "x86_64"))]
+pub(crate) const ON_FILES: &[i64] = &[];
+pub(crate) const MARK: u32 = 0x7e71_a1ed;
+
 /// One instruction of the kernel's filter language (`struct sock_filter`).
 pub(crate) type Instruction = libc::sock_filter;
 
@@ -68,6 +76,17 @@ const fn jump(code: u16, value: u32, yes: u8, no: u8) -> Instruction {
     Instruction { code, jt: yes, jf: no, k: value }
 }
 
+/// Lets a call run if one of its arguments has this value.
+fn allow_with(call: i64, argument: u32, value: u32) -> [Instruction; 5] {
+    [
+        jump(IS_EQUAL, call as u32, 0, 4),
+        load(ARGUMENTS + 8 * argument),
+        jump(IS_EQUAL, value, 0, 1),
+        ALLOW,
+        load(NUMBER),
+    ]
+}
+
 impl Filter {
     /// Returns the program for the kernel. It refuses calls of other architectures, such as 32-bit ones.
     pub(crate) fn compile(&self) -> Vec<Instruction> {
@@ -76,12 +95,9 @@ impl Filter {
             jump(IS_EQUAL, THIS_ARCHITECTURE, 1, 0),
             returning(libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32),
             load(NUMBER),
-            jump(IS_EQUAL, libc::SYS_sendmsg as u32, 0, 4),
-            load(ARGUMENTS),
-            jump(IS_EQUAL, REPORT as u32, 0, 1),
-            ALLOW,
-            load(NUMBER),
         ];
+        program.extend(allow_with(libc::SYS_sendmsg, 0, REPORT as u32));
+        program.extend(ON_FILES.iter().flat_map(|call| allow_with(*call, 5, MARK)));
         for (number, rule) in &self.rules {
             let body = self.body(*rule);
             program.push(jump(IS_EQUAL, *number, 0, body.len() as u8));
@@ -120,6 +136,8 @@ impl Filter {
 mod tests {
     use super::*;
 
+    const SIXTH: u32 = ARGUMENTS + 8 * 5;
+
     /// Runs the program as the kernel does, for a call of this architecture.
     fn decide(program: &[Instruction], number: u32, first_argument: i64) -> u32 {
         let mut at = 0;
@@ -133,6 +151,7 @@ mod tests {
                         NUMBER => number,
                         ARCHITECTURE => THIS_ARCHITECTURE,
                         ARGUMENTS => first_argument as u32,
+                        SIXTH => 0,
                         other => panic!("nothing is at {other}"),
                     }
                 }

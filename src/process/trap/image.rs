@@ -5,9 +5,8 @@ use std::{io, ptr};
 use object::{Object, ObjectSymbol, read::elf::ElfFile64};
 
 use crate::{
-    Pid,
-    clock::{self, PAGE},
-    memory,
+    Pid, clock, memory,
+    pages::PAGE,
     registers::{Registers, SYSTEM_CALL, ptrace},
 };
 
@@ -23,10 +22,10 @@ struct Auxiliary {
     random: Option<u64>,
 }
 
-/// Prepares the process, whose only thread has stopped before its first instruction. `clocks` is its descriptor of
-/// [`Clocks`](crate::clock::Clocks), which it loses. `random` takes the place of the kernel's random bytes, from which
-/// libraries make their seeds.
-pub(crate) fn prepare(process: Pid, clocks: i32, random: [u8; 16]) -> io::Result<()> {
+/// Prepares the process, whose only thread has stopped before its first instruction. `shared` is its descriptor of
+/// the [`Pages`](crate::pages::Pages), which it loses. `random` takes the place of the kernel's random bytes, from which
+/// libraries make their seeds. Returns the address of the pages.
+pub(crate) fn prepare(process: Pid, shared: i32, random: [u8; 16]) -> io::Result<u64> {
     let before = Registers::read(process)?;
     let auxiliary = auxiliary(process, before.stack())?;
     if let Some(address) = auxiliary.random {
@@ -34,13 +33,14 @@ pub(crate) fn prepare(process: Pid, clocks: i32, random: [u8; 16]) -> io::Result
     }
     let protection = libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC;
     let length = 2 * PAGE as u64;
-    let arguments = [0, length, protection as u64, libc::MAP_SHARED as u64, clocks as u64, 0];
+    let arguments = [0, length, protection as u64, libc::MAP_SHARED as u64, shared as u64, 0];
     let pages = call(process, &before, libc::SYS_mmap, arguments)?;
-    close(process, clocks)?;
+    close(process, shared)?;
     if let Some(vdso) = auxiliary.vdso {
         replace_clocks(process, vdso, pages + PAGE as u64)?;
     }
-    before.write(process)
+    before.write(process)?;
+    Ok(pages)
 }
 
 /// Lets a stopped process close a descriptor.

@@ -7,6 +7,8 @@
 //! Clocks are read without a system call: the kernel maps functions for that, the vDSO, into each process. They are
 //! replaced at `execve` by functions that read a page of memory, which the supervisor writes (`clock`).
 //!
+//! A held call costs two switches between processes. A process answers its most frequent calls itself (`shortcut`).
+//!
 //! **This is the only crate with unsafe code**, because the kernel's interfaces for this have no safe form in a library.
 //! It knows nothing of virtual time, and decides nothing.
 
@@ -18,7 +20,9 @@ mod filter;
 mod image;
 mod launch;
 mod memory;
+mod pages;
 mod registers;
+mod shortcut;
 mod supervisor;
 #[cfg(test)]
 mod tests;
@@ -26,6 +30,7 @@ mod tests;
 pub use clock::ClockPage;
 pub use filter::{Filter, Rule};
 pub use launch::Launch;
+pub use shortcut::Foreign;
 pub use supervisor::{Call, Exit, Happening, Supervisor};
 
 /// A process or a thread, by the kernel's number.

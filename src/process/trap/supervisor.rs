@@ -3,18 +3,18 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     io,
-    os::fd::{AsRawFd, OwnedFd},
+    os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd},
     thread,
     time::Duration,
 };
 
 use crate::{
-    ClockPage, Launch, Pid,
-    clock::Clocks,
-    image,
+    ClockPage, Launch, Pid, clock, image,
     launch::{Launched, handle_of, kill, open_null},
     memory,
+    pages::{Number, PAGE, Pages},
     registers::ptrace,
+    shortcut::{Foreign, Shortcuts, Site},
 };
 
 /// A system call that waits for its answer.
@@ -26,6 +26,8 @@ pub struct Call {
     pub number: u32,
     /// The arguments as the kernel gets them.
     pub arguments: [u64; 6],
+    /// The address behind its instruction.
+    behind: u64,
     id: u64,
 }
 
@@ -61,7 +63,8 @@ pub struct Supervisor {
     has_reaped: bool,
     /// The last descriptor that is not held, for what a process needs while it loads a program.
     spare: i32,
-    clocks: Clocks,
+    pages: Pages,
+    shortcuts: Shortcuts,
     _output: OwnedFd,
 }
 
@@ -71,6 +74,8 @@ impl Supervisor {
     /// # Errors
     /// Fails if the kernel lacks what is needed (Linux 5.19) or forbids it.
     pub fn start(launch: &Launch) -> io::Result<Self> {
+        let pages = Pages::new()?;
+        pages.write(PAGE, clock::code())?;
         let Launched { process, listener, has_same_addresses, handle, output } = launch.start()?;
         let processes = BTreeMap::from([(process, handle)]);
         wake_here(&listener);
@@ -83,7 +88,8 @@ impl Supervisor {
             late_signals: Vec::new(),
             has_reaped: false,
             spare: launch.filter.first_kept as i32 - 1,
-            clocks: Clocks::new()?,
+            pages,
+            shortcuts: Shortcuts::default(),
             _output: output,
         })
     }
@@ -132,6 +138,7 @@ impl Supervisor {
                 if process != self.first {
                     self.processes.remove(&process);
                 }
+                self.shortcuts.ended(process);
                 return Ok(Some(Happening::Ended(process)));
             }
         }
@@ -160,6 +167,7 @@ impl Supervisor {
                 thread: held.pid as Pid,
                 number: held.data.nr as u32,
                 arguments: held.data.args,
+                behind: held.data.instruction_pointer,
                 id: held.id,
             }));
         }
@@ -201,8 +209,7 @@ impl Supervisor {
     /// says, and its libraries make their seeds from `random`. Returns false if the call failed; the old program then goes
     /// on.
     pub fn load(&mut self, call: &Call, process: Pid, random: [u8; 16]) -> io::Result<bool> {
-        let clocks = self.spare;
-        self.give(call, self.clocks.memory(), clocks)?;
+        self.give(call, self.pages.memory(), self.spare)?;
         let options = libc::PTRACE_O_TRACEEXEC as usize;
         ptrace(libc::PTRACE_SEIZE, call.thread, 0, options)?;
         // The thread stops when the call is over, even if it failed.
@@ -210,7 +217,7 @@ impl Supervisor {
         self.let_run(call)?;
         let status = image::wait_for_stop(call.thread)?;
         if status >> 16 != libc::PTRACE_EVENT_EXEC {
-            image::close(call.thread, clocks)?;
+            image::close(call.thread, self.spare)?;
             image::detach(call.thread)?;
             return Ok(false);
         }
@@ -218,18 +225,19 @@ impl Supervisor {
         ptrace(libc::PTRACE_INTERRUPT, process, 0, 0)?;
         ptrace(libc::PTRACE_CONT, process, 0, 0)?;
         image::wait_for_stop(process)?;
-        image::prepare(process, clocks, random)?;
+        let pages = image::prepare(process, self.spare, random)?;
+        self.shortcuts.loaded(process, pages);
         image::detach(process)?;
         Ok(true)
     }
 
     /// Keeps the kernel from giving the caller's files this number, because the supervisor keeps that descriptor.
     pub fn reserve(&self, call: &Call, number: i32) -> io::Result<()> {
-        self.give(call, &open_null()?, number)
+        self.give(call, open_null()?.as_fd(), number)
     }
 
     /// Gives the caller a descriptor under this number, which it keeps when it loads a program.
-    fn give(&self, call: &Call, descriptor: &OwnedFd, number: i32) -> io::Result<()> {
+    fn give(&self, call: &Call, descriptor: BorrowedFd, number: i32) -> io::Result<()> {
         let mut given = libc::seccomp_notif_addfd {
             id: call.id,
             flags: libc::SECCOMP_ADDFD_FLAG_SETFD as u32,
@@ -296,12 +304,40 @@ impl Supervisor {
 
     /// Returns the time that the program has reached by reading its clocks.
     pub fn clock(&self) -> u64 {
-        self.clocks.monotonic()
+        self.pages.get(Number::Monotonic)
     }
 
     /// Sets the clocks of all processes.
     pub fn set_clock(&self, clock: ClockPage) {
-        self.clocks.set(clock);
+        self.pages.set(Number::Monotonic, clock.monotonic);
+        self.pages.set(Number::WallAhead, clock.wall_ahead);
+        self.pages.set(Number::Step, clock.step);
+    }
+
+    /// Says which files the shortcut may look at. Comes before [`Self::shorten`].
+    pub fn set_foreign(&self, foreign: &Foreign) -> io::Result<()> {
+        Shortcuts::install(&self.pages, foreign)
+    }
+
+    /// Lets the code that has made this call take the shortcut from now on, where that is possible. No thread of the
+    /// process may be running.
+    pub fn shorten(&mut self, process: Pid, call: &Call) {
+        self.shortcuts.add(&self.pages, process, Site { behind: call.behind, number: call.number });
+    }
+
+    /// Returns how many free calls are left. The shortcut takes one for each call that it answers, but never the last.
+    pub fn free_calls(&self) -> u64 {
+        self.pages.get(Number::FreeCalls)
+    }
+
+    /// Sets that number. It must be 0 while more than one thread runs.
+    pub fn set_free_calls(&self, calls: u64) {
+        self.pages.set(Number::FreeCalls, calls);
+    }
+
+    /// Sets the shortcut's answer to `getpid`.
+    pub fn set_process_number(&self, number: i32) {
+        self.pages.set(Number::Process, number as u64);
     }
 
     /// Waits until an ended thread has left: the kernel then clears the number at this address.

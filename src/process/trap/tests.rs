@@ -2,7 +2,7 @@
 
 use std::{ffi::OsString, path::Path, time::Duration};
 
-use crate::{Call, ClockPage, Exit, Filter, Happening, Launch, Rule, Supervisor};
+use crate::{Call, ClockPage, Exit, Filter, Foreign, Happening, Launch, Rule, Supervisor};
 
 const FIRST_KEPT: u32 = 600;
 
@@ -97,4 +97,45 @@ fn a_program_that_does_not_exist_is_an_error() {
     assert!(!nothing.load(&call, process, [0; 16]).unwrap());
     assert_eq!(next_call(&mut nothing), None);
     assert_eq!(nothing.exit().unwrap(), Some(Exit::Code(127)));
+}
+
+/// Lets a shell look at a path a hundred times, and returns how many of these calls were held.
+fn held_looks(path: &str, foreign: &Foreign, free_calls: u64) -> usize {
+    let script = format!("for i in {}; do [ -d {path} ]; done; exit 0", "x ".repeat(100));
+    let mut shell = start("/bin/sh", &["-c", &script], &[libc::SYS_newfstatat]);
+    let process = shell.first();
+    shell.set_foreign(foreign).unwrap();
+    let call = next_call(&mut shell).unwrap();
+    assert!(shell.load(&call, process, [0; 16]).unwrap());
+    let mut held = 0;
+    while let Some(call) = next_call(&mut shell) {
+        let mut asked = vec![0; path.len() + 1];
+        shell.read(process, call.arguments[1], &mut asked).unwrap();
+        if asked.strip_suffix(&[0]) == Some(path.as_bytes()) {
+            held += 1;
+            shell.set_free_calls(free_calls);
+            shell.shorten(process, &call);
+        }
+        shell.let_run(&call).unwrap();
+    }
+    assert_eq!(shell.exit().unwrap(), Some(Exit::Code(0)));
+    held
+}
+
+#[test]
+#[cfg_attr(not(target_arch = "x86_64"), ignore = "there is no shortcut")]
+fn a_process_looks_at_foreign_files_itself_while_it_has_free_calls() {
+    let by_path = Foreign { except: &[Path::new("/dev/"), Path::new("/etc")], before: 0 };
+    for path in ["/usr", "/no/such/folder", "/et"] {
+        assert_eq!(held_looks(path, &by_path, 1000), 1, "{path}");
+    }
+    for path in ["/etc", "/dev/shm", "//etc", "/./etc", "usr"] {
+        assert_eq!(held_looks(path, &by_path, 1000), 100, "{path}");
+    }
+    assert_eq!(held_looks("/usr", &by_path, 10), 10);
+    let by_age = Foreign { before: u64::MAX, ..by_path };
+    assert_eq!(held_looks("usr", &by_age, 1000), 1);
+    for path in ["/dev/null", "missing"] {
+        assert_eq!(held_looks(path, &by_age, 1000), 100, "{path}");
+    }
 }

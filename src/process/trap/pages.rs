@@ -1,0 +1,87 @@
+//! Two pages that the supervisor shares with all processes of a program: numbers in the first, and code in the second.
+
+use std::{
+    fs::File,
+    io,
+    os::{
+        fd::{AsFd, AsRawFd, BorrowedFd},
+        unix::fs::FileExt as _,
+    },
+    ptr::NonNull,
+    sync::atomic::{AtomicU64, Ordering},
+};
+
+use rustix::fs::{MemfdFlags, memfd_create};
+
+/// The size of a page. The code refers to the page before it by this distance.
+pub(crate) const PAGE: usize = 4096;
+
+/// The numbers with which the first page begins. The code knows them by their order.
+#[derive(Clone, Copy)]
+pub(crate) enum Number {
+    Monotonic,
+    WallAhead,
+    Step,
+    FreeCalls,
+    Process,
+    ForeignBefore,
+}
+
+/// How many numbers the first page has room for.
+pub(crate) const NUMBERS: usize = 8;
+
+#[derive(Debug)]
+pub(crate) struct Pages {
+    memory: File,
+    numbers: NonNull<[AtomicU64; NUMBERS]>,
+}
+
+// SAFETY: the numbers are atomic, so any thread may change them.
+unsafe impl Send for Pages {}
+// SAFETY: as above.
+unsafe impl Sync for Pages {}
+
+impl Pages {
+    pub fn new() -> io::Result<Self> {
+        let memory = File::from(memfd_create("clocks", MemfdFlags::CLOEXEC)?);
+        memory.set_len(2 * PAGE as u64)?;
+        let protection = libc::PROT_READ | libc::PROT_WRITE;
+        // SAFETY: the kernel chooses an address where nothing is.
+        let first = unsafe {
+            let nowhere = std::ptr::null_mut();
+            libc::mmap(nowhere, PAGE, protection, libc::MAP_SHARED, memory.as_raw_fd(), 0)
+        };
+        let first = NonNull::new(first).filter(|_| first != libc::MAP_FAILED);
+        let numbers = first.ok_or_else(io::Error::last_os_error)?.cast();
+        Ok(Pages { memory, numbers })
+    }
+
+    pub fn memory(&self) -> BorrowedFd<'_> {
+        self.memory.as_fd()
+    }
+
+    /// Writes bytes at this distance from the first byte of the first page.
+    pub fn write(&self, offset: usize, bytes: &[u8]) -> io::Result<()> {
+        self.memory.write_all_at(bytes, offset as u64)
+    }
+
+    fn numbers(&self) -> &[AtomicU64; NUMBERS] {
+        // SAFETY: the page is mapped as long as `self` lives, and begins with these numbers.
+        unsafe { self.numbers.as_ref() }
+    }
+
+    pub fn get(&self, number: Number) -> u64 {
+        self.numbers()[number as usize].load(Ordering::Relaxed)
+    }
+
+    pub fn set(&self, number: Number, value: u64) {
+        self.numbers()[number as usize].store(value, Ordering::Relaxed);
+    }
+}
+
+impl Drop for Pages {
+    fn drop(&mut self) {
+        // SAFETY: no reference into the page is left.
+        unsafe { libc::munmap(self.numbers.as_ptr().cast(), PAGE) };
+    }
+}
