@@ -8,7 +8,7 @@ use retrial_env::{BoxFuture, Clock, Instant, WallTime};
 use super::timers::Timers;
 use super::trace::{Event, Trace};
 
-/// The wall time at the start of every world: 2026-01-01T00:00:00Z, in milliseconds since the Unix epoch. It is fixed,
+/// The wall time at the start of a world: 2026-01-01T00:00:00Z, in milliseconds since the Unix epoch. It is fixed,
 /// so that timestamps in traces can be compared between seeds.
 pub(crate) const EPOCH_MS: i64 = 1_767_225_600_000;
 
@@ -18,12 +18,14 @@ pub(crate) const EPOCH_MS: i64 = 1_767_225_600_000;
 pub struct WallClock {
     trace: Trace,
     host: u32,
+    /// The true time at the start of the world.
+    began: WallTime,
     offset_ms: Arc<AtomicI64>,
 }
 
 impl WallClock {
-    pub(super) fn new(trace: Trace, host: u32, skew_ms: i64) -> Self {
-        WallClock { trace, host, offset_ms: Arc::new(AtomicI64::new(skew_ms)) }
+    pub(super) fn new(trace: Trace, host: u32, began: WallTime, skew_ms: i64) -> Self {
+        WallClock { trace, host, began, offset_ms: Arc::new(AtomicI64::new(skew_ms)) }
     }
 
     /// Sets the clock `ms` ahead of true time (behind if negative), whatever its offset was.
@@ -56,7 +58,7 @@ impl Clock for SimClock {
 
     fn wall_time(&self) -> WallTime {
         let elapsed_ms = (self.timers.now() / 1_000_000) as i64;
-        WallTime(EPOCH_MS + elapsed_ms + self.wall.skew_ms())
+        WallTime(self.wall.began.0 + elapsed_ms + self.wall.skew_ms())
     }
 
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {

@@ -4,9 +4,9 @@ use std::future::{Future, poll_fn};
 use std::{collections::BTreeMap, sync::Arc, task::Poll, time::Duration};
 
 use madsim::runtime::{Handle, NodeHandle, Runtime};
-use retrial_env::{BoxFuture, Env, Instant, Lock, Rng};
+use retrial_env::{BoxFuture, Env, Instant, Lock, Rng, WallTime};
 
-use super::clock::{SimClock, WallClock};
+use super::clock::{EPOCH_MS, SimClock, WallClock};
 use super::crash::{self, Crash, CrashSite, Driver, Guarded};
 use super::disk::{DiskControl, SimDisk, Storage};
 use super::machine::{Ending, Life, Machine, MachineOptions, Process};
@@ -23,6 +23,8 @@ pub struct WorldOptions {
     pub keeps_messages: bool,
     /// The moment from which the world has another future than its seed's.
     pub fork: Option<Fork>,
+    /// The wall time at its start, if that is not the usual one. Ordinary processes read the real clock.
+    pub began: Option<WallTime>,
 }
 
 /// A handle to the world on this thread. Cheap to clone; for the driver of a trial, never for processes on machines.
@@ -41,6 +43,7 @@ struct Shared {
     /// Runs the driver's own tasks and the machines' kernels.
     driver: NodeHandle,
     site: Arc<CrashSite>,
+    began: WallTime,
 }
 
 impl World {
@@ -102,7 +105,7 @@ impl World {
         let trace = Trace::new(timers.clone());
         let rng = Rng::new(seed);
         let network = rng.child("network");
-        let WorldOptions { link, keeps_messages, fork } = options;
+        let WorldOptions { link, keeps_messages, fork, began } = options;
         let fabric =
             Fabric::new(timers.clone(), trace.clone(), network, link, keeps_messages, fork);
         let fabric = Arc::new(fabric);
@@ -116,6 +119,7 @@ impl World {
             machines: Lock::default(),
             driver,
             site: Arc::default(),
+            began: began.unwrap_or(WallTime(EPOCH_MS)),
         };
         let world = World { shared: Arc::new(shared) };
         world.spawn(Box::pin(fabric.run_kernels()));
@@ -154,7 +158,7 @@ impl World {
         let timers = shared.timers.clone();
         let trace = shared.trace.clone();
         let storage = Arc::new(Storage::new(timers, trace, host.id, options.disk, rng));
-        let wall = WallClock::new(shared.trace.clone(), host.id, options.skew_ms);
+        let wall = WallClock::new(shared.trace.clone(), host.id, shared.began, options.skew_ms);
         shared.record(Event::MachineAdded, &host, fingerprint(name.as_bytes()));
         let machine = Machine { host, storage, wall, life: Lock::default() };
         machines.insert(name.to_owned(), Arc::new(machine));

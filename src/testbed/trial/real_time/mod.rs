@@ -13,5 +13,5 @@ mod process;
 
 pub use container::starts_container;
 pub use handle::Handle;
-pub use pace::keep_pace;
+pub use pace::{keep_pace, wall_time};
 pub use process::run;

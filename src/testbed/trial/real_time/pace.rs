@@ -2,6 +2,7 @@
 
 use std::{thread, time::Duration};
 
+use retrial_env::WallTime;
 use retrial_sim::World;
 use rustix::time::{ClockId, Timespec, clock_gettime};
 
@@ -10,18 +11,23 @@ pub const TICK: Duration = Duration::from_millis(1);
 
 /// Lets each tick of the world take as long as it says; never returns.
 pub async fn keep_pace(world: World) {
-    let began = real_time();
+    let began = real_time(ClockId::Monotonic);
     loop {
         world.sleep(TICK).await;
         let passed = Duration::from_nanos(world.now().as_nanos());
-        let ahead = passed.saturating_sub(real_time() - began);
+        let ahead = passed.saturating_sub(real_time(ClockId::Monotonic) - began);
         #[allow(clippy::disallowed_methods, reason = "the world waits, with all of its machines")]
         thread::sleep(ahead);
     }
 }
 
-/// Returns the time on the real clock. The one of `std` shows virtual time within a world.
-fn real_time() -> Duration {
-    let Timespec { tv_sec, tv_nsec } = clock_gettime(ClockId::Monotonic);
+/// Returns the date and time of this computer.
+pub fn wall_time() -> WallTime {
+    WallTime(real_time(ClockId::Realtime).as_millis() as i64)
+}
+
+/// Returns the time on a real clock. The one of `std` shows virtual time within a world.
+fn real_time(clock: ClockId) -> Duration {
+    let Timespec { tv_sec, tv_nsec } = clock_gettime(clock);
     Duration::new(tv_sec.unsigned_abs(), u32::try_from(tv_nsec).unwrap_or(0))
 }

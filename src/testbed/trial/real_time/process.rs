@@ -27,6 +27,9 @@ use super::{
 /// The port at which HTTP services are found, as a proxy.
 const HTTP: u16 = 80;
 
+/// The variable from which every JVM takes further options.
+const JAVA_OPTIONS: &str = "JAVA_TOOL_OPTIONS";
+
 /// How long a caller of the proxy may take to say which service it wants.
 const FIRST_LINE: Duration = Duration::from_secs(1);
 
@@ -95,6 +98,15 @@ fn listen() -> io::Result<TcpListener> {
     Ok(listener)
 }
 
+/// Tells a program at which port it finds HTTP services. A JVM does not read the usual variable.
+fn add_proxy(environment: &mut Vec<(OsString, OsString)>, port: u16) {
+    let given = environment.iter().find(|(name, _)| name == JAVA_OPTIONS);
+    let mut options = given.map(|(_, options)| options.clone()).unwrap_or_default();
+    options.push(format!(" -Dhttp.proxyHost=127.0.0.1 -Dhttp.proxyPort={port}"));
+    environment.push((JAVA_OPTIONS.into(), options));
+    environment.push(("http_proxy".into(), format!("http://127.0.0.1:{port}").into()));
+}
+
 /// Of two variables with one name, the later counts.
 fn command(
     program: &Program,
@@ -129,7 +141,7 @@ impl<'a> Process<'a> {
             ports.iter().map(|(_, port)| format!("127.0.0.1:{port}")).collect();
         let mut environment = program.environment.clone();
         environment.push(("KAFKA_BOOTSTRAP_SERVERS".into(), servers.join(",").into()));
-        environment.push(("http_proxy".into(), format!("http://{}", proxy.local_addr()?).into()));
+        add_proxy(&mut environment, proxy.local_addr()?.port());
         let container = starts_container(&program.file, &program.arguments)
             .then(|| Container::new(&program.file, &program.host));
         let child = command(program, container.as_ref(), environment)
@@ -298,6 +310,13 @@ fn service(request: &[u8]) -> Option<Address> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_jvm_is_told_of_the_proxy_and_keeps_its_options() {
+        let mut environment = vec![(JAVA_OPTIONS.into(), "-Xmx1g".into())];
+        add_proxy(&mut environment, 7);
+        assert_eq!(environment[1].1, "-Xmx1g -Dhttp.proxyHost=127.0.0.1 -Dhttp.proxyPort=7");
+    }
 
     #[test]
     fn a_proxy_finds_the_service_in_the_first_line() {

@@ -9,6 +9,7 @@ use retrial_sim::{Crash, Fork, World, WorldOptions};
 
 use super::drive::{Driven, drive};
 use super::{chaos::drawn, links::link_options, messages::named, setup::setup};
+use crate::real_time;
 
 /// Room for deep futures, and for histories on the stack of a debug build.
 const STACK_BYTES: usize = 16 << 20;
@@ -58,7 +59,9 @@ fn run_here(
 ) -> (Trial, Vec<Message>) {
     let plan = &drawn(plan, seed, options.fork);
     let recorder = Recorder::new(setup(plan));
-    let options = WorldOptions { link: link_options(plan), ..options };
+    // A broker refuses a record from the future, so its clock must agree with that of ordinary processes.
+    let began = plan.run.real_time.then(real_time::wall_time);
+    let options = WorldOptions { link: link_options(plan), began, ..options };
     let result =
         World::run(seed, options, |world| drive(world, Arc::clone(plan), seed, recorder.clone()));
     let (driven, crash) = match result {
