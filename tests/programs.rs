@@ -7,12 +7,12 @@ use std::{
     path::{Path, PathBuf},
     process::{Command, Stdio},
     thread,
-    time::Duration,
+    time::{Duration, UNIX_EPOCH},
 };
 
 use retrial::testbed::{
     checker::Trial,
-    history::{ClientEvent, ProgramEvent},
+    history::{ClientEvent, ClusterEvent, EventKind, FinalEvent, PROGRAM_FAILED, ProgramEvent},
     report::difference,
     scenario::Scenario,
     trial::run_trial,
@@ -95,6 +95,39 @@ fn a_program_does_the_same_in_real_time() {
     let told = told(&trial);
     assert_eq!(told[..2], ["POST /charges, done", "charged 0 201"], "{told:?}");
     assert!(told.last().unwrap().starts_with("the program ended with exit code 3"), "{told:?}");
+}
+
+#[test]
+#[allow(clippy::disallowed_methods, reason = "the clock that ordinary processes read")]
+fn the_world_has_the_date_of_this_computer_in_real_time() {
+    let began = UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
+    let till = "[producers.till]\ntopic = 'orders'\nrecords = 1\n";
+    let changes = ["run.real-time=true", "run.heal=true", "producers.shop.program=['true']"];
+    let trial = run_with(till, &changes, 1);
+    let written = trial.history.events.iter().find_map(|event| match &event.kind {
+        EventKind::Final(FinalEvent::Log { records, .. }) => Some(records.first()?.timestamp.0),
+        _ => None,
+    });
+    assert!((began..began + 60_000).contains(&written.unwrap()), "{written:?}");
+}
+
+#[test]
+fn a_program_first_starts_when_the_cluster_is_there() {
+    let trial = run(&["producers.shop.program=['true']", "cluster.brokers=3"], 1);
+    let before = trial.history.events.iter().take_while(|event| &*event.node != "shop");
+    let serving = before
+        .filter(|it| matches!(it.kind, EventKind::Cluster(ClusterEvent::BrokerUnfenced { .. })));
+    assert_eq!(serving.count(), 3);
+}
+
+#[test]
+fn a_program_that_cannot_start_is_restarted_ever_more_slowly() {
+    let restart = "producers.shop.app.restart-after=1s";
+    let trial = run(&["producers.shop.program=['false']", restart], 1);
+    let failures = trial.history.events.iter().filter(|it| it.kind.is_error(PROGRAM_FAILED));
+    let seconds: Vec<u64> = failures.map(|event| event.at / 1_000_000_000).collect();
+    let pauses: Vec<u64> = seconds.windows(2).map(|pair| pair[1] - pair[0]).collect();
+    assert_eq!(pauses[..9], [1, 1, 1, 2, 4, 8, 16, 30, 30]);
 }
 
 /// Starts a server that takes a third of a real second to answer a line in capitals, and returns its port.

@@ -4,6 +4,7 @@ use std::{
     ffi::OsString,
     path::PathBuf,
     sync::{Arc, MutexGuard},
+    time::Duration,
 };
 
 use retrial_env::{Address, Env, Lock};
@@ -12,7 +13,7 @@ use retrial_history::{
     UNTRACED_EFFECT,
 };
 use retrial_kernel::{Ending, Names, Observer, Output};
-use retrial_plan::{Command, Environment, Plan, RealServer};
+use retrial_plan::{Command, Environment, Plan, RealServer, Span};
 use retrial_types::SortedMap;
 use retrial_wire::{Mention, Untraced, Wire, Written};
 
@@ -42,6 +43,11 @@ const PASSED_ON: [&str; 9] = [
 /// The most signs of an effect that a message quotes.
 const QUOTED: usize = 120;
 
+/// A program that fails so often in turn before its first connection cannot start. From then on each restart takes twice as
+/// long as the last, up to this time, because each start costs real time.
+const FALSE_STARTS: u32 = 3;
+const SLOWEST_RESTART: Duration = Duration::from_secs(30);
+
 /// The program of one machine, as the plan has it.
 struct Real {
     node: NodeName,
@@ -50,6 +56,9 @@ struct Real {
     /// The group whose records it works on; `None` for a producer.
     group: Option<Arc<str>>,
     effects: Option<Effects>,
+    restart_after: Option<Span>,
+    /// How often it has failed since its last connection.
+    failures: Lock<u32>,
     brokers: Vec<Address>,
     services: Vec<NodeName>,
     in_real_time: bool,
@@ -81,6 +90,8 @@ pub fn add_programs(
         environment: variables(node, index, environment, bootstrap),
         group: None,
         effects: None,
+        restart_after: None,
+        failures: Lock::new(0),
         watches: watches.clone(),
         brokers: bootstrap.to_vec(),
         services: plan.services.keys().map(|name| name.as_str().into()).collect(),
@@ -93,20 +104,19 @@ pub fn add_programs(
     };
     for (name, producer) in &plan.producers {
         let Some(command) = &producer.program else { continue };
-        add(real(name, 1, command, &producer.env));
-        if let Some(time) = producer.app.restart_after {
-            machines.restart_after(name, time.0);
-        }
+        let restart_after = producer.app.restart_after;
+        add(Real { restart_after, ..real(name, 1, command, &producer.env) });
     }
     for (name, group) in &plan.groups {
         let Some(command) = &group.program else { continue };
         for (index, member) in group.members.iter().enumerate() {
             let effects = group.effect.as_ref().map(Effects::new).transpose()?;
-            let of_group = Some(name.as_str().into());
-            add(Real { group: of_group, effects, ..real(member, index + 1, command, &group.env) });
-            if let Some(time) = group.app.restart_after {
-                machines.restart_after(member, time.0);
-            }
+            add(Real {
+                group: Some(name.as_str().into()),
+                effects,
+                restart_after: group.app.restart_after,
+                ..real(member, index + 1, command, &group.env)
+            });
         }
     }
     Ok(written)
@@ -239,6 +249,16 @@ impl Real {
         self.machines.record_of_program(&self.node, cause, kind)
     }
 
+    /// Says when the program starts again after a failure, if the plan wants that.
+    fn plan_restart(&self) {
+        let Some(Span(time)) = self.restart_after else { return };
+        let mut failures = self.failures.lock();
+        *failures += 1;
+        let factor = 2_u32.saturating_pow(failures.saturating_sub(FALSE_STARTS));
+        let slower = time.saturating_mul(factor).min(SLOWEST_RESTART);
+        self.machines.restart_after(&self.node, time.max(slower));
+    }
+
     /// Records how the program ended, and what it said last of its errors.
     fn ended(&self, ending: &Ending, said: &str) -> Exit {
         let failed = match ending {
@@ -255,6 +275,7 @@ impl Real {
                 None,
                 ClientEvent::Error { name: PROGRAM_FAILED.into(), message: message.into() },
             );
+            self.plan_restart();
             return Exit::Died;
         }
         self.record(
@@ -449,6 +470,7 @@ impl Observer for Watch {
     }
 
     fn connected(&self, connection: u64, to: &Address) {
+        *self.real.failures.lock() = 0;
         let service = self.real.services.iter().find(|service| ***service == *to.host);
         if let Some(service) = service.cloned() {
             self.streams().calls.insert(connection, Call { service, waits: false });

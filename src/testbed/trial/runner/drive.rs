@@ -28,6 +28,9 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// judged.
 const CLUSTER_HEALS_WITHIN: Duration = Duration::from_secs(120);
 
+/// How long a real program waits for a new cluster before its first start. A step may keep a broker away for longer.
+const CLUSTER_STARTS_WITHIN: Duration = Duration::from_secs(10);
+
 /// Time limit for reading everything back, when the cluster is healed and at rest.
 const READ_BACK_LIMIT: Duration = Duration::from_secs(120);
 
@@ -234,17 +237,25 @@ impl Drive {
         self.machines.record(&self.trial, None, event);
     }
 
+    /// Starts each client at its time. A real program also waits for the new cluster: it starts in a few virtual
+    /// milliseconds, and many libraries give up if no broker listens.
     fn start_actors(&self) {
-        let producers = self.plan.producers.iter().map(|(name, plan)| (name, &plan.start));
-        let groups = self.plan.groups.iter().map(|(name, plan)| (name, &plan.start));
-        let readers = self.plan.readers.iter().map(|(name, plan)| (name, &plan.start));
-        for (name, start) in producers.chain(groups).chain(readers) {
+        let Plan { producers, groups, readers, .. } = &*self.plan;
+        let producers = producers.iter().map(|(name, plan)| (name, &plan.start, plan.is_program()));
+        let groups = groups.iter().map(|(name, plan)| (name, &plan.start, plan.is_program()));
+        let readers = readers.iter().map(|(name, plan)| (name, &plan.start, false));
+        let patience = Instant::default() + CLUSTER_STARTS_WITHIN;
+        for (name, start, is_program) in producers.chain(groups).chain(readers) {
             let Start::At(at) = start else { continue };
             let started = self.actors.machines(name);
             let machines = self.machines.clone();
+            let progress = Arc::clone(&self.progress);
             let at = Instant::default() + at.0;
             self.world.spawn(Box::pin(async move {
                 machines.world.sleep_until(at).await;
+                while is_program && !progress.has_cluster() && machines.world.now() < patience {
+                    machines.world.sleep(LOOK_EVERY).await;
+                }
                 started.iter().for_each(|machine| machines.start(machine, None));
             }));
         }

@@ -171,6 +171,11 @@ impl Healing {
         self.partitions.values().flat_map(SortedMap::values)
     }
 
+    /// Returns how many brokers serve.
+    pub(crate) fn serving(&self) -> usize {
+        self.brokers.values().filter(|standing| **standing == Standing::Serves).count()
+    }
+
     pub(crate) fn leaderless(&self) -> SortedSet<TopicPartition> {
         let unled = self.accounts().filter(|account| account.leader.is_none());
         unled.map(|account| account.partition.clone()).collect()

@@ -238,6 +238,13 @@ impl Progress {
         })
     }
 
+    /// True if the plan's brokers serve, and its topics exist.
+    pub(crate) fn has_cluster(&self) -> bool {
+        let account = self.account.lock();
+        account.healing.serving() >= self.plan.cluster.brokers as usize
+            && self.plan.topics.keys().all(|topic| account.topics.contains_key(topic.as_str()))
+    }
+
     pub(crate) fn unhealed(&self) -> Option<String> {
         self.account.lock().healing.open()
     }
