@@ -1,0 +1,98 @@
+//! `cargo bench --bench programs [-- FILE...]`: what the simulation adds to the CPU time of real programs.
+//!
+//! A scenario runs in virtual time and in real time, in turns. In virtual time all of the run counts: the programs, their
+//! held calls, the brokers, the checkers and the start of `retrial`. In real time only the programs count.
+//!
+//! Without files it takes the examples, as far as they are prepared (`examples/README.md`). Real time takes long: up to
+//! eight minutes for each example.
+#![allow(clippy::disallowed_methods, reason = "real processes, and what the system tells of them")]
+
+use std::{
+    env, fs, io,
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+};
+
+use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
+
+/// How often a scenario runs in real time. It runs in virtual time before and after each of these.
+const ROUNDS: usize = 3;
+
+/// The unit of the times in `/proc`, in seconds.
+const TICK: f64 = 0.01;
+
+/// The CPU time of one run, in seconds.
+struct Cost {
+    retrial: f64,
+    programs: f64,
+}
+
+fn main() -> io::Result<()> {
+    let named = env::args().skip(1).filter(|argument| !argument.starts_with("--"));
+    let mut files: Vec<PathBuf> = named.map(PathBuf::from).collect();
+    if files.is_empty() {
+        files = examples()?;
+    }
+    println!("| scenario | programs alone | virtual run | of that, `retrial` | ratio |");
+    println!("|---|---|---|---|---|");
+    for file in files {
+        let name = file.parent().and_then(Path::file_name).unwrap_or_default().display();
+        match compare(&file) {
+            Ok(figures) => println!("| {name} | {figures} |"),
+            Err(error) => eprintln!("{}: {error}", file.display()),
+        }
+    }
+    Ok(())
+}
+
+fn examples() -> io::Result<Vec<PathBuf>> {
+    let folders = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("examples"))?;
+    let entries = folders.flatten().flat_map(|folder| fs::read_dir(folder.path())).flatten();
+    let mut files: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
+    files.retain(|file| file.to_string_lossy().ends_with(".scenario.toml"));
+    files.sort();
+    Ok(files)
+}
+
+/// Returns the medians of a scenario, as cells of a table.
+fn compare(file: &Path) -> io::Result<String> {
+    let mut simulated = Vec::new();
+    let mut real = Vec::new();
+    for _ in 0..ROUNDS {
+        simulated.push(run(file, &[])?);
+        real.push(run(file, &["--real-time"])?);
+        simulated.push(run(file, &[])?);
+    }
+    let alone = median(&real, |cost| cost.programs);
+    let whole = median(&simulated, |cost| cost.retrial + cost.programs);
+    let retrial = median(&simulated, |cost| cost.retrial);
+    Ok(format!("{alone:.2} s | {whole:.2} s | {retrial:.2} s | {:.2}", whole / alone))
+}
+
+fn median(costs: &[Cost], part: fn(&Cost) -> f64) -> f64 {
+    let mut times: Vec<f64> = costs.iter().map(part).collect();
+    times.sort_by(f64::total_cmp);
+    times[(times.len() - 1) / 2].midpoint(times[times.len() / 2])
+}
+
+/// Runs one trial of the scenario, which must meet its expectations: a program that fails at once costs nothing.
+fn run(file: &Path, options: &[&str]) -> io::Result<Cost> {
+    let mut retrial = Command::new(env!("CARGO_BIN_EXE_retrial"))
+        .args(["run", "--variant", "base", "--seed", "1"])
+        .args(options)
+        .arg(file)
+        .stdout(Stdio::null())
+        .spawn()?;
+    // The system tells of an ended process until its parent has taken its exit code.
+    waitid(WaitId::Pid(Pid::from_child(&retrial)), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT)?;
+    let status = fs::read_to_string(format!("/proc/{}/stat", retrial.id()))?;
+    if !retrial.wait()?.success() {
+        return Err(io::Error::other(format!("its trial failed {options:?}. Is it prepared?")));
+    }
+    // Behind the name are eleven other fields, and then the times of user and system: its own, and those of its children.
+    let fields = status.rsplit(')').next().unwrap_or_default().split_whitespace();
+    let ticks: Vec<f64> = fields.skip(11).take(4).flat_map(str::parse).collect();
+    // Each of two times was rounded down, by half a tick on average.
+    let seconds = |pair: &[f64]| (pair.iter().sum::<f64>() + 1.0) * TICK;
+    Ok(Cost { retrial: seconds(&ticks[..2]), programs: seconds(&ticks[2..]) })
+}
