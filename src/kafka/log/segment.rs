@@ -174,10 +174,13 @@ impl Segment {
         let file = disk.open(&path, OpenMode::Create).map_err(LogError::io("open", &path))?;
         let size = u32::try_from(file.len()).unwrap_or(u32::MAX);
         let max = config.segment_index_bytes;
-        let (index, found) = OffsetIndex::open(disk, index_path, base, max)?;
+        let (mut index, found) = OffsetIndex::open(disk, index_path, base, max)?;
         let (times, times_found) = TimeIndex::open(disk, times_path, base, max)?;
         let aborted = TransactionIndex::open(disk, aborted_path, base)?;
         let beyond = index.last_position() > size;
+        if beyond {
+            index.truncate_to(base)?;
+        }
         let found = match (found, times_found) {
             // An empty segment has nothing to index.
             (IndexState::Missing, IndexState::Missing) if size == 0 => IndexState::Sound,

@@ -71,6 +71,16 @@ fn only_segments_past_the_recovery_point_are_scanned() {
 }
 
 #[test]
+fn a_segment_behind_a_torn_one_may_have_an_index_without_its_batches() {
+    let mut log = Fixture::with(rolling());
+    log.fill_in_sequence(6);
+    log.disk.edit(LOG, |bytes| bytes.truncate(bytes.len() - 1));
+    log.disk.edit("orders-0/00000000000000000003.log", Vec::clear);
+    let log = Fixture::open(log.disk.clone(), rolling(), &options(0, Shutdown::Unclean));
+    assert_eq!((log.end_offset(), log.recovery.segments_deleted), (Offset(2), 1));
+}
+
+#[test]
 fn indexes_are_rebuilt() {
     let mut log = Fixture::with(rolling());
     for number in 0..7 {
