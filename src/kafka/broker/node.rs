@@ -356,7 +356,6 @@ impl Basis {
         let runtime = Arc::new(Runtime::new(env, shutdown));
         let log = MetadataLog::new(Arc::clone(&runtime), Arc::clone(&events), log);
         let metadata = MetadataStore::new(Arc::new(log), node, runtime.now());
-        let max_response = config.config.socket_request_max_bytes;
         let config = Arc::new(config);
         let tls = CurrentTls::new(&config).map_err(Failure::Start)?;
         let current_config = Arc::new(CurrentConfig::new(&config));
@@ -369,7 +368,7 @@ impl Basis {
         });
         let network = Arc::clone(&env.network);
         Ok(Basis {
-            connector: Connector::new(context.clone(), network, node, max_response),
+            connector: Connector::new(context.clone(), network, node),
             context,
             tls: tls.map(Arc::new),
             quorum,

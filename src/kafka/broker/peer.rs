@@ -34,7 +34,6 @@ pub(crate) struct Connector {
     network: Arc<dyn Network>,
     /// The client id in requests.
     client_id: Arc<str>,
-    max_response_bytes: usize,
 }
 
 pub(crate) struct Peer {
@@ -47,14 +46,9 @@ pub(crate) struct Peer {
 }
 
 impl Connector {
-    pub(crate) fn new(
-        context: Context,
-        network: Arc<dyn Network>,
-        node: BrokerId,
-        max_response_bytes: usize,
-    ) -> Self {
+    pub(crate) fn new(context: Context, network: Arc<dyn Network>, node: BrokerId) -> Self {
         let client_id = format!("broker-{node}").into();
-        Connector { context, network, client_id, max_response_bytes }
+        Connector { context, network, client_id }
     }
 
     /// Returns a node to send requests to. The first request connects.
@@ -110,7 +104,7 @@ impl Peer {
         if self.connection.is_none() {
             let connected = self.connector.network.connect(self.address.clone()).await;
             let stream = connected.map_err(PeerError::Unreachable)?;
-            let reader = FrameReader::new(self.connector.max_response_bytes);
+            let reader = FrameReader::new(FrameReader::LARGEST_RESPONSE);
             self.connection = Some((stream, reader));
         }
         let (stream, reader) = self.connection.as_mut().expect("made above");

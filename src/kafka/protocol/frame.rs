@@ -40,6 +40,9 @@ pub struct FrameReader {
 }
 
 impl FrameReader {
+    /// The largest response that a client or a node accepts; a peer that sends a larger one speaks another protocol.
+    pub const LARGEST_RESPONSE: usize = 512 << 20;
+
     /// `max` limits a frame's bytes, without its length (`socket.request.max.bytes`).
     pub fn new(max: usize) -> Self {
         FrameReader { buffer: BytesMut::new(), room: 0, max }

@@ -15,9 +15,6 @@ use tokio::io::AsyncWrite;
 use super::versions::BrokerVersions;
 use crate::prelude::*;
 
-/// The largest frame that the client accepts; a broker that sends a larger one speaks another protocol.
-const LARGEST_FRAME: usize = 512 << 20;
-
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum FailureCause {
     /// The connection ended before the answer.
@@ -63,7 +60,7 @@ impl Wire {
     pub(super) fn new(stream: Stream) -> Self {
         Wire {
             stream,
-            inbound: FrameReader::new(LARGEST_FRAME),
+            inbound: FrameReader::new(FrameReader::LARGEST_RESPONSE),
             outbound: VecDeque::new(),
             queued: 0,
             written: 0,
