@@ -82,7 +82,7 @@ fn section(header: &str, mut table: Table, text: &mut String) {
     if !table.is_empty() {
         text.push_str(&format!("\n[{header}]\n"));
         if header.ends_with(".config") {
-            table.into_iter().for_each(|(name, value)| text.push_str(&setting(&name, &value)));
+            table.keys().for_each(|name| text.push_str(&setting(name, &table)));
         } else {
             lines(table, text);
         }
@@ -105,8 +105,8 @@ fn lines(table: Table, text: &mut String) {
     for (key, value) in table {
         match value {
             Value::Table(config) if key == "config" => {
-                config.into_iter().for_each(|(name, value)| {
-                    text.push_str(&format!("config.{}", setting(&name, &value)));
+                config.keys().for_each(|name| {
+                    text.push_str(&format!("config.{}", setting(name, &config)));
                 });
             }
             value => line(&key, &value, text),
@@ -119,7 +119,11 @@ fn line(key: &str, value: &Value, text: &mut String) {
 }
 
 /// Returns the line of a setting. A number, true or false has no quotes if it reads back as the same text.
-fn setting(name: &str, value: &Value) -> String {
+fn setting(name: &str, config: &Table) -> String {
+    let value = &config[name];
+    // TOML reads dots as tables, so a name that continues another one needs quotes.
+    let continues = name.match_indices('.').any(|(dot, _)| config.contains_key(&name[..dot]));
+    let name = if continues { bare(name) } else { name.to_owned() };
     let written = value.as_str().unwrap_or_default();
     let number = written.parse::<i64>().is_ok_and(|number| number.to_string() == written);
     match number || written == "true" || written == "false" {
