@@ -8,18 +8,11 @@
 
 use retrial_allocator as _;
 
+mod campaigns;
 mod causes;
-mod corners;
-mod delivery;
+mod decisions;
 mod digests;
-mod disks;
-mod groups;
+mod drawn;
 mod hunt;
-mod producers;
-mod queues;
-mod quorum;
-mod replication;
 mod seeds;
 mod standard;
-mod transactions;
-mod upkeep;

@@ -116,7 +116,7 @@ pub(super) struct Run {
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Hunt {
-    /// Campaigns, past behaviours of Kafka (see --list), or scenario files [default: all campaigns]
+    /// Campaigns, past behaviours of Kafka (see --list), or scenario files [default: the wide campaigns]
     #[arg(value_name = "CAMPAIGN|FILE")]
     pub grounds: Vec<String>,
 
@@ -165,6 +165,10 @@ pub(super) struct Hunt {
     /// Run nothing, and sum up the journals of all shards
     #[arg(long, value_name = "JOURNAL", num_args = 1.., conflicts_with_all = ["grounds", "seeds", "out"])]
     pub merge: Vec<PathBuf>,
+
+    /// List all states and decisions that were reached, and how often in each campaign
+    #[arg(long)]
+    pub reached: bool,
 
     /// Only list the finds
     #[arg(long)]

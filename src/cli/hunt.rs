@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::{Context, bail};
-use retrial_campaign::{campaigns, entries};
+use retrial_campaign::{campaigns, entries, wide_campaigns};
 use retrial_hunt::{Anomaly, Found, Ground, Hunt, Summary};
 use retrial_report::quoted;
 use tokio::signal::unix::SignalKind;
@@ -27,6 +27,9 @@ use super::{
 /// How often the journal is written.
 const SAVE_EVERY: Duration = Duration::from_secs(10);
 
+/// So many states and decisions are listed without `--reached`.
+const RAREST: usize = 5;
+
 pub(super) fn hunt(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Exit> {
     if args.list {
         streams.print(&list())?;
@@ -34,7 +37,7 @@ pub(super) fn hunt(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<E
     }
     if !args.merge.is_empty() {
         let journal = Journal::merged(&args.merge)?;
-        return tell(&journal, args.json, streams);
+        return tell(&journal, args, streams);
     }
     let mut overrides = args.overrides.clone();
     overrides.extend(args.kafka.as_deref().map(run::prepare_release).transpose()?);
@@ -47,7 +50,7 @@ pub(super) fn hunt(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<E
     let mut journal = Journal::open(args.out.as_deref(), command(args), &hunt)?;
     let is_interrupted = search(args, &hunt, &mut journal, streams)?;
     journal.save()?;
-    let exit = tell(&journal, args.json, streams)?;
+    let exit = tell(&journal, args, streams)?;
     if is_interrupted {
         return Ok(Exit::Interrupted);
     }
@@ -58,8 +61,12 @@ pub(super) fn hunt(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<E
 }
 
 fn list() -> String {
-    let mut text = "campaigns\n".to_owned();
-    for campaign in campaigns() {
+    let mut text = "campaigns of a hunt that names none\n".to_owned();
+    let wide = wide_campaigns().len();
+    for (index, campaign) in campaigns().into_iter().enumerate() {
+        if index == wide {
+            text.push_str("\ncampaigns that aim at one kind of bug\n");
+        }
         text.push_str(&format!("  {:32} {}\n", campaign.name, campaign.claim));
     }
     text.push_str(
@@ -74,7 +81,7 @@ fn list() -> String {
 fn grounds(args: &args::Hunt, overrides: &[String]) -> anyhow::Result<Vec<Ground>> {
     let mut names: Vec<&str> = args.grounds.iter().map(String::as_str).collect();
     if names.is_empty() {
-        names.extend(campaigns().into_iter().map(|campaign| campaign.name));
+        names.extend(wide_campaigns().into_iter().map(|campaign| campaign.name));
     }
     let mut grounds: Vec<Ground> = Vec::new();
     for name in names {
@@ -150,7 +157,7 @@ fn is_over(args: &args::Hunt, summary: &Summary) -> bool {
 }
 
 fn totals(summary: &Summary) -> String {
-    let Summary { seeds, trials, simulated, reached, found } = summary;
+    let Summary { seeds, trials, simulated, reached, found, .. } = summary;
     let hours = simulated.as_secs_f64() / 3600.0;
     let finds: u64 = found.iter().map(|found| found.count).sum();
     format!(
@@ -160,7 +167,7 @@ fn totals(summary: &Summary) -> String {
 }
 
 /// Prints the summary, and returns the exit of its worst find.
-fn tell(journal: &Journal, json: bool, streams: &mut Streams) -> anyhow::Result<Exit> {
+fn tell(journal: &Journal, args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Exit> {
     let summary = &journal.summary;
     if summary.seeds == 0 {
         bail!("no seed has run: this shard has none of the range");
@@ -172,15 +179,11 @@ fn tell(journal: &Journal, json: bool, streams: &mut Streams) -> anyhow::Result<
         Anomaly::Violated(..) | Anomaly::Unmet => Exit::NotAsExpected,
     });
     let exit = exits.fold(Exit::AsExpected, Exit::worst);
-    if json {
+    if args.json {
         streams.print(&format!("{}\n", serde_json::to_string(journal)?))?;
         return Ok(exit);
     }
-    let mut rarest: Vec<_> = summary.reached.iter().collect();
-    rarest.sort_by_key(|(_, trials)| **trials);
-    let rarest: Vec<_> =
-        rarest.iter().take(5).map(|(state, trials)| format!("{state} {trials}")).collect();
-    let mut text = format!("{}\nrarest states: {}\n", totals(summary), rarest.join(", "));
+    let mut text = format!("{}\n{}", totals(summary), reached(summary, args.reached));
     text.push_str(&format!("build: {}\n", journal.build));
     for found in &summary.found {
         let seeds: Vec<String> = found.seeds.iter().map(u64::to_string).collect();
@@ -193,6 +196,22 @@ fn tell(journal: &Journal, json: bool, streams: &mut Streams) -> anyhow::Result<
     }
     streams.print(&streams.look().finish(text))?;
     Ok(exit)
+}
+
+/// Returns the states and decisions that the fewest trials reached, or all of them with their grounds.
+fn reached(summary: &Summary, all: bool) -> String {
+    let mut states: Vec<(u64, &String)> =
+        summary.reached.iter().map(|(state, trials)| (trials.values().sum(), state)).collect();
+    states.sort();
+    let mut text = "trials  that reached a state or a decision, the rarest first\n".to_owned();
+    for (trials, state) in states.into_iter().take(if all { usize::MAX } else { RAREST }) {
+        text.push_str(&format!("{trials:6}  {state}\n"));
+        if all {
+            let grounds = summary.reached[state].iter().map(|(name, n)| format!("{name} {n}"));
+            text.push_str(&format!("          {}\n", grounds.collect::<Vec<_>>().join(", ")));
+        }
+    }
+    text
 }
 
 fn reproduce(journal: &Journal, found: &Found) -> String {

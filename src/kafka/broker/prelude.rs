@@ -52,7 +52,7 @@ pub(crate) use retrial_replica::{
 pub(crate) use retrial_security::{Principal, Requester};
 pub(crate) use retrial_types::{
     BrokerEpoch, BrokerId, LeaderEpoch, Offset, ProducerId, ProducerIdAndEpoch, Sequence,
-    SortedMap, SortedSet, Timestamp, TopicName, TopicPartition,
+    SortedMap, SortedSet, Timestamp, TopicName, TopicPartition, reached,
 };
 pub(crate) use tokio::sync::Notify;
 pub(crate) use uuid::Uuid;

@@ -27,4 +27,5 @@ pub(crate) use retrial_protocol::{
 pub(crate) use retrial_types::{
     BrokerId, GenerationId, GroupId, LeaderEpoch, MemberId, Offset, ProducerEpoch, ProducerId,
     ProducerIdAndEpoch, SortedMap, SortedSet, Timestamp, TopicName, TopicPartition, by_topic,
+    reached,
 };

@@ -156,6 +156,7 @@ fn check_epochs(
     } else if partition.leader != leader {
         Err(ResponseError::InvalidRequest)
     } else if data.partition_epoch < partition_epoch {
+        reached!("controller: refuses an ISR change of an older partition epoch");
         Err(ResponseError::InvalidUpdateVersion)
     } else {
         Ok(())

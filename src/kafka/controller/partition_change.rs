@@ -110,6 +110,10 @@ impl<'a> ChangeBuilder<'a> {
         if let Some((replicas, isr)) =
             completed(&self.replicas, &self.removing, &self.adding, &self.isr)
         {
+            reached!(
+                self.removing.contains(&self.partition.leader),
+                "controller: ends a reassignment that removes the leader"
+            );
             self.replicas = replicas;
             self.isr = isr;
             self.removing.clear();
@@ -145,6 +149,7 @@ impl<'a> ChangeBuilder<'a> {
         }
         change.leader = Some(leader);
         if self.eligible.contains(&leader) {
+            reached!("controller: elects an eligible replica outside of the ISR");
             self.isr = vec![leader];
             self.eligible.retain(|id| *id != leader);
         }
@@ -170,6 +175,7 @@ impl<'a> ChangeBuilder<'a> {
             return Elected::cleanly(*online);
         }
         if let Some(last) = self.last_leader() {
+            reached!("controller: elects the last leader because no replica is eligible");
             return Elected::uncleanly(last);
         }
         let mut there = self.replicas.iter().filter(|id| (self.cluster.may_lead)(**id));

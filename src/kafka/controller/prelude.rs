@@ -9,5 +9,5 @@ pub(crate) use retrial_metadata::{
     BrokerRegistration, ConfigResource, MetadataRecord, PartitionImage, TopicImage,
 };
 pub(crate) use retrial_protocol::ResponseError;
-pub(crate) use retrial_types::{BrokerEpoch, BrokerId, Offset, SortedMap, SortedSet};
+pub(crate) use retrial_types::{BrokerEpoch, BrokerId, Offset, SortedMap, SortedSet, reached};
 pub(crate) use uuid::Uuid;

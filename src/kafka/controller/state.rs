@@ -82,6 +82,10 @@ impl Controller {
         };
         for topic in image.topics() {
             for (index, partition) in &topic.partitions {
+                reached!(
+                    !partition.has_leader(),
+                    "controller: takes over a partition without a leader"
+                );
                 controller.note_leader((topic.id, *index), partition);
             }
         }

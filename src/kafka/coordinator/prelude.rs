@@ -20,6 +20,6 @@ pub(crate) use retrial_protocol::{
 pub(crate) use retrial_types::{
     GenerationId, GroupId, LeaderEpoch, MemberId, Offset, Pattern, ProducerEpoch, ProducerId,
     ProducerIdAndEpoch, SortedMap, SortedSet, Timestamp, TopicName, TopicPartition,
-    TransactionalId,
+    TransactionalId, reached,
 };
 pub(crate) use uuid::Uuid;

@@ -87,6 +87,10 @@ impl Log {
         if header.has_producer_id()
             && let Some(known) = self.producers.check(header, *marker, *origin)?
         {
+            reached!(
+                known.last_offset >= self.high_watermark,
+                "log: recognises a duplicate of a batch that is not committed yet"
+            );
             return Ok(AppendInfo {
                 first_offset: known.first_offset(),
                 last_offset: known.last_offset,

@@ -181,6 +181,7 @@ impl Log {
         for slot in first..self.segments.len() {
             let base = self.segments[slot].base;
             if dense && base != end {
+                reached!("recovery: removes the segments behind a gap");
                 return self.cut(slot, Cut { offset: end, upto: end, bytes: 0 }, recovery);
             }
             if slot > first {
@@ -195,11 +196,16 @@ impl Log {
                 aborted.extend(producers.update(header, marker));
                 epochs.found(header.leader_epoch, header.base_offset);
             })?;
+            reached!(
+                aborted != self.segments[slot].aborted.entries(),
+                "recovery: corrects the index of aborted transactions"
+            );
             self.segments[slot].aborted.replace(self.disk.as_ref(), aborted)?;
             recovery.segments_scanned += 1;
             recovery.batches_scanned += recovered.batches;
             end = recovered.end;
             if let Some(cut) = recovered.cut {
+                reached!("recovery: cuts a torn batch off");
                 return self.cut(slot + 1, cut, recovery);
             }
         }

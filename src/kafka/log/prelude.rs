@@ -8,5 +8,5 @@ pub(crate) use retrial_env::{Disk, File, OpenMode, WallTime};
 pub(crate) use retrial_protocol::batch::{Batch, BatchError, BatchHeader, EndTransactionMarker};
 pub(crate) use retrial_types::{
     LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerIdAndEpoch, Sequence, SortedMap,
-    Timestamp,
+    Timestamp, reached,
 };

@@ -140,6 +140,7 @@ impl ProducerEntry {
         if producer.epoch >= self.epoch {
             return Ok(());
         }
+        reached!("log: refuses an older epoch of a producer");
         Err(AppendError::InvalidProducerEpoch {
             producer: producer.id,
             current: self.epoch,
@@ -159,6 +160,7 @@ impl ProducerEntry {
         // a marker whose answer was lost (KAFKA-19999).
         let is_open = self.transaction_start.is_some();
         if origin == AppendOrigin::MarkerV2 && batch.producer_epoch == self.epoch && is_open {
+            reached!("log: refuses a late marker while the next transaction is open");
             let current = self.epoch;
             let got = batch.producer_epoch;
             return Err(AppendError::InvalidProducerEpoch { producer, current, got });
@@ -168,6 +170,7 @@ impl ProducerEntry {
         if got >= current {
             return Ok(());
         }
+        reached!("log: refuses a marker of a replaced coordinator");
         Err(AppendError::TransactionCoordinatorFenced { producer, current, got })
     }
 
@@ -184,6 +187,7 @@ impl ProducerEntry {
         if got == last.plus(1) {
             Ok(())
         } else {
+            reached!("log: refuses a batch that is out of sequence");
             Err(AppendError::OutOfOrderSequence { producer: batch.producer_id, last, got })
         }
     }
@@ -270,6 +274,10 @@ impl Producers {
             && let Some(known) =
                 entry.and_then(|entry| entry.duplicate(batch, self.policy.duplicate_window))
         {
+            reached!(
+                entry.and_then(ProducerEntry::last_batch) != Some(&known),
+                "log: recognises a duplicate of a batch before the producer's last"
+            );
             return Ok(Some(known));
         }
         if let Some(marker) = marker {
@@ -287,6 +295,10 @@ impl Producers {
             && self.needs_verification(origin)
             && !self.verifications.is_valid(producer.id, origin.guard())
         {
+            reached!(
+                origin.guard().is_some(),
+                "log: refuses a batch whose transaction ended during its verification"
+            );
             let reason = "the record is not part of an open transaction";
             return Err(AppendError::InvalidTransactionState { producer: producer.id, reason });
         }
@@ -416,6 +428,10 @@ impl Producers {
         entry.enter_epoch(batch.producer_epoch);
         entry.coordinator_epoch = marker.coordinator_epoch;
         entry.last_timestamp = batch.max_timestamp;
+        reached!(
+            entry.transaction_start.is_none(),
+            "log: takes a marker without an open transaction"
+        );
         let first_offset = entry.transaction_start.take()?;
         let last_offset = batch.base_offset;
         let last_stable_offset = self.transactions.end(first_offset, last_offset);
@@ -485,6 +501,7 @@ impl Producers {
                     producers.into_iter().filter(|(_, entry)| !is_expired(entry, now, expiration));
                 self.entries = alive.collect();
                 for first in self.entries.values().filter_map(|entry| entry.transaction_start) {
+                    reached!("log: restores an open transaction from a snapshot");
                     self.transactions.begin(first);
                 }
                 self.end = offset;

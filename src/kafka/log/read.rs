@@ -216,6 +216,10 @@ impl Log {
         let segments = &self.segments[self.slot_of(from)..];
         for aborted in segments.iter().flat_map(|segment| segment.aborted.entries()) {
             if aborted.last_offset >= from && aborted.first_offset < upto {
+                reached!(
+                    aborted.first_offset < from,
+                    "log: reads from within an aborted transaction"
+                );
                 found.push(*aborted);
             }
             // Transactions that ended later began behind `upto`.

@@ -42,6 +42,7 @@ impl Log {
                 let kept = log.first_kept(now);
                 if kept == log.segments.len() {
                     // There must be a segment to append to.
+                    reached!("retention: deletes all records of a log");
                     log.roll_to(log.end, now)?;
                 }
                 log.raise_start(log.segments[kept].base);

@@ -139,6 +139,7 @@ impl TransactionIndex {
     /// Removes the transactions whose marker lies at or behind `offset`.
     pub(crate) fn truncate_to(&mut self, offset: Offset) -> Result<()> {
         let keep = self.entries.partition_point(|entry| entry.last_offset < offset);
+        reached!(keep < self.entries.len(), "log: truncates an abort marker");
         if keep < self.entries.len() { self.truncate(keep) } else { Ok(()) }
     }
 

@@ -36,6 +36,10 @@ impl Transactions {
 
     /// Ends a transaction with the marker at `marker`. Returns the offset before which all transactions have ended.
     pub(crate) fn end(&mut self, first: Offset, marker: Offset) -> Offset {
+        reached!(
+            self.open.first() != Some(&first),
+            "log: ends a transaction while an older one is open"
+        );
         self.open.remove(&first);
         self.unreplicated.insert(first, marker);
         self.open.first().copied().unwrap_or(marker + 1)

@@ -21,6 +21,7 @@ impl Log {
             if offset < log.segments[0].base {
                 return log.restart_at(offset, now);
             }
+            reached!(log.slot_of(offset) + 1 < log.segments.len(), "log: truncates whole segments");
             let keep = log.slot_of(offset) + 1;
             log.remove_segments(keep..log.segments.len())?;
             log.active().truncate_to(offset, now)?;

@@ -205,6 +205,7 @@ impl Quorum {
         }
         if to < log.end_offset() {
             self.log_in_flux = true;
+            reached!("quorum: a replica truncates its log");
             self.synced = self.synced.min(to);
             self.syncing = None;
             effects.push(Effect::TruncateLog { to });

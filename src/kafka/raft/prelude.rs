@@ -5,5 +5,5 @@ pub(crate) use std::time::Duration;
 pub(crate) use bytes::Bytes;
 pub(crate) use retrial_env::Instant;
 pub(crate) use retrial_protocol::ResponseError;
-pub(crate) use retrial_types::{BrokerId, LeaderEpoch, Offset, SortedMap};
+pub(crate) use retrial_types::{BrokerId, LeaderEpoch, Offset, SortedMap, reached};
 pub(crate) use uuid::Uuid;

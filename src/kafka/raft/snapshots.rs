@@ -111,6 +111,7 @@ impl Quorum {
         self.log_in_flux = true;
         self.syncing = None;
         self.synced = snapshot.offset;
+        reached!("quorum: a replica replaces its log with a snapshot");
         effects.push(Effect::InstallSnapshot { snapshot });
         // A snapshot has only committed records.
         self.raise_high_watermark(snapshot.offset, effects);

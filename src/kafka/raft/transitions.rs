@@ -16,6 +16,10 @@ impl Quorum {
     pub(super) fn resume(&mut self, now: Now, log: &dyn QuorumLog, effects: &mut Vec<Effect>) {
         let local = self.config.local;
         let stored = self.election;
+        reached!(
+            stored.leader.is_none() && stored.voted.is_some_and(|it| it != local),
+            "quorum: a voter restarts with a vote and without a leader"
+        );
         let deadline = self.election_deadline(now);
         if stored.epoch < log.last_epoch() {
             // `quorum-state` was lost or is older than the log. No second vote is possible in an epoch with records.

@@ -139,7 +139,15 @@ impl Quorum {
             self.become_unattached(now, request.epoch, effects);
         }
         self.check_meant_for_us(request.voter)?;
+        reached!(
+            last < reach(log) && last.offset >= log.end_offset(),
+            "quorum: a voter refuses a longer log of an older epoch"
+        );
         let granted = self.can_grant(request.replica, last >= reach(log), request.ballot);
+        reached!(
+            request.ballot == Ballot::Vote && self.election.voted.is_some() && !granted,
+            "quorum: a voter refuses a second candidate of one epoch"
+        );
         if granted && request.ballot == Ballot::Vote && self.election.voted.is_none() {
             self.vote_for(now, request.replica, effects);
         }

@@ -37,6 +37,7 @@ pub(super) fn diverging(
     if offset < log.start_offset() {
         return Err(ResponseError::OffsetOutOfRange);
     }
+    reached!(epoch < last_epoch && offset <= end, "leader: finds a divergence by the epoch alone");
     Ok((epoch < last_epoch || end < offset).then_some((epoch, end)))
 }
 

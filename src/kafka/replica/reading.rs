@@ -99,9 +99,17 @@ impl Replica {
         if let Some((epoch, end)) = diverging(log, last_fetched_epoch, offset)? {
             return Ok(ReadPosition::Diverging { epoch, end });
         }
+        reached!(
+            offset > log.end_offset(),
+            "replica: finds that its log ends below a consumer's position"
+        );
         if offset < log.start_offset() || offset > log.end_offset() {
             return Err(ResponseError::OffsetOutOfRange);
         }
+        reached!(
+            offset > log.high_watermark(),
+            "replica: lets a consumer wait above its high watermark"
+        );
         Ok(ReadPosition::UpTo(bound(log, visibility)))
     }
 
@@ -132,6 +140,7 @@ impl Replica {
                 if visibility != Visibility::LogEnd
                     && leader.epoch_start() > context.log.high_watermark() =>
             {
+                reached!("leader: withholds the latest offset until its high watermark is sure");
                 Err(ResponseError::OffsetNotAvailable)
             }
             _ => Ok(last_fetchable),

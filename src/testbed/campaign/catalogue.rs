@@ -14,6 +14,8 @@ use super::members::{
     TRUNCATED_MEMBERS,
 };
 use super::small_clusters::{Setting, plans};
+use super::snapshots::SNAPSHOTS;
+use super::storms::STORMS;
 use super::{
     actors::config, blank::set, delivery::DELIVERY, draw::Campaign, nemeses::Nemesis,
     pipelines::TRANSACTIONS,
@@ -21,6 +23,7 @@ use super::{
 use super::{groups::GROUPS, queues::QUEUES, replication::REPLICATION, upkeep::UPKEEP};
 
 /// An entry of the catalogue of bugs and hazards.
+#[derive(Clone, Copy)]
 #[allow(missing_docs)]
 pub struct Entry {
     /// Its number in the catalogue, with a letter if a nemesis helps.
@@ -150,20 +153,31 @@ macro_rules! entries {
     };
 }
 
-/// Returns every campaign: the wide ones, and then those that aim at an entry.
-pub fn campaigns() -> Vec<&'static Campaign> {
-    let mut all = vec![
+/// Returns the campaigns of a hunt that names none. The others add one pattern of faults to the plans of these.
+pub fn wide_campaigns() -> Vec<&'static Campaign> {
+    let calmer = [
         &DELIVERY,
         &REPLICATION,
         &TRANSACTIONS,
         &UPKEEP,
         &GROUPS,
         &QUEUES,
-        &BEYOND,
         &CROWDED_TRANSACTIONS,
         &UPKEEP_WITH_CRASHES,
         &UNCLEAN,
+        &SNAPSHOTS,
+        &CRASHES,
+        &SYNCED_TRUNCATED,
+        &QUORUM_5,
+        &COOPERATIVE_MEMBERS,
     ];
+    [STORMS, &calmer].concat()
+}
+
+/// Returns every campaign: the wide ones, and then the others.
+pub fn campaigns() -> Vec<&'static Campaign> {
+    let mut all = wide_campaigns();
+    all.push(&BEYOND);
     for entry in entries() {
         if all.iter().all(|known| known.name != entry.campaign.name) {
             all.push(entry.campaign);

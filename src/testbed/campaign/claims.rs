@@ -95,3 +95,9 @@ pub(super) fn claims(plan: &Plan, doomed: &[&str]) -> Vec<Expectation> {
     }
     claims.into_iter().map(|(guarantee, of)| holds(guarantee, of)).collect()
 }
+
+/// Drops the claims of all other guarantees.
+pub(super) fn keep_claims(plan: &mut Plan, is_kept: impl Fn(Guarantee) -> bool) {
+    plan.expectations
+        .retain(|it| matches!(it, Expectation::Guarantee { guarantee, .. } if is_kept(*guarantee)));
+}

@@ -5,20 +5,26 @@
 use proptest::{collection::vec, prelude::*, sample::select};
 use retrial_checker::CoverageGoal::*;
 use retrial_plan::{
-    Action, Expectation, Guarantee, NodeRef, Plan, ProducerApp, ProducerPlan, Span, Step,
-    TextTemplate,
+    Action, Guarantee, NodeRef, Plan, ProducerApp, ProducerPlan, Span, Step, TextTemplate,
 };
 
 use super::actors::{config, first_partition, topic_name, up_to};
 use super::pipelines::{self, PRODUCER};
 use super::steps::{Drawn, link, node, span, step};
-use super::{blank::set, claims::holds, draw::Campaign, faults::crash, replication, upkeep};
+use super::swarm::varied;
+use super::{
+    blank::set,
+    claims::{holds, keep_claims},
+    draw::Campaign,
+    faults::crash,
+    replication, upkeep,
+};
 
 /// Two producers with long transactions, on small segments that may be compacted, read in small fetches.
 pub const CROWDED_TRANSACTIONS: Campaign = Campaign {
     name: "transactions-crowded",
     claim: "transactions stay whole and isolated while they overlap, batches are split, and logs are rolled and compacted",
-    strategy: || crowded().boxed(),
+    strategy: || varied(crowded()),
     must_reach: &[
         TransactionsOverlapped,
         TransactionAborted,
@@ -32,7 +38,7 @@ pub const CROWDED_TRANSACTIONS: Campaign = Campaign {
 pub const UPKEEP_WITH_CRASHES: Campaign = Campaign {
     name: "upkeep-crashes",
     claim: "clients keep their guarantees while topics are made again and compacted behind the back of a broker that is down",
-    strategy: || upkeep_with_crashes().boxed(),
+    strategy: || varied(upkeep_with_crashes()),
     must_reach: &[TopicDeletedWhileDown, Compacted, LeaderMoved],
 };
 
@@ -40,7 +46,7 @@ pub const UPKEEP_WITH_CRASHES: Campaign = Campaign {
 pub const UNCLEAN: Campaign = Campaign {
     name: "replication-unclean",
     claim: "replicas agree and groups go on after unclean elections have cut logs below their positions",
-    strategy: || unclean().boxed(),
+    strategy: || varied(unclean()),
     must_reach: &[LeaderMoved, Diverged, ReplicaTruncated],
 };
 
@@ -177,9 +183,4 @@ fn unclean() -> impl Strategy<Value = Plan> {
         keep_claims(&mut plan, |guarantee| kept.contains(&guarantee));
         plan
     })
-}
-
-fn keep_claims(plan: &mut Plan, is_kept: impl Fn(Guarantee) -> bool) {
-    plan.expectations
-        .retain(|it| matches!(it, Expectation::Guarantee { guarantee, .. } if is_kept(*guarantee)));
 }

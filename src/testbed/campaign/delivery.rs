@@ -10,13 +10,14 @@ use retrial_plan::{ConfigMap, Controllers, GroupPlan, Plan, ProducerPlan, TopicP
 use super::actors::{config, group, named_groups, named_producers, producer, topic_name};
 use super::blank::{blank, cluster, topic};
 use super::faults::{Kinds, Targets, faults, kinds};
+use super::swarm::varied;
 use super::{claims::claims, draw::Campaign};
 
 /// Clients with safe settings on brokers without replication.
 pub const DELIVERY: Campaign = Campaign {
     name: "delivery",
     claim: "safe settings keep their delivery guarantees under crashes, power losses, pauses and a bad network",
-    strategy: || plans().boxed(),
+    strategy: || varied(plans()),
     must_reach: &[
         CoverageGoal::MemberKilledBetweenProcessingAndCommit,
         CoverageGoal::RetryWasDuplicate,

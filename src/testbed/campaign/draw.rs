@@ -5,7 +5,9 @@ use std::sync::Arc;
 use proptest::strategy::{BoxedStrategy, Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use retrial_checker::CoverageGoal;
-use retrial_plan::Plan;
+use retrial_plan::{Guarantee, Plan};
+
+use super::claims::holds;
 
 /// A family of plans, and the claim about them.
 #[allow(missing_docs)]
@@ -18,7 +20,7 @@ pub struct Campaign {
 }
 
 impl Campaign {
-    /// Returns the plan of a seed: the same on any machine.
+    /// Returns the plan of a seed: the same on any machine. Every plan claims that the protocol is kept.
     pub fn plan(&self, seed: u64) -> Arc<Plan> {
         let mut bytes = [0; 32];
         bytes[..8].copy_from_slice(&seed.to_le_bytes());
@@ -28,6 +30,7 @@ impl Campaign {
         let mut plan = tree.current();
         plan.name = format!("{}-{seed}", self.name);
         plan.run.seed = seed;
+        plan.expectations.insert(0, holds(Guarantee::ProtocolKept, "cluster"));
         Arc::new(plan)
     }
 }

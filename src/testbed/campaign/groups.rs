@@ -16,13 +16,14 @@ use super::blank::{blank, cluster, topic};
 use super::claims::{claims, holds};
 use super::faults::{on_links, pause};
 use super::steps::{Drawn, link, node, span, step, steps};
-use super::{draw::Campaign, pipelines::TRANSACTIONS};
+use super::swarm::varied;
+use super::{draw::Campaign, pipelines};
 
 /// Groups of both protocols on three brokers.
 pub const GROUPS: Campaign = Campaign {
     name: "groups",
     claim: "a group processes every record and has one owner for each partition, while members come and go",
-    strategy: || prop_oneof![9 => plans(), 1 => pipelines()].boxed(),
+    strategy: || varied(prop_oneof![9 => plans(), 1 => pipelines()]),
     must_reach: &[
         RebalanceWithinRebalance,
         CoordinatorLostInRebalance,
@@ -179,8 +180,33 @@ prop_compose! {
     }
 }
 
-fn plans() -> impl Strategy<Value = Plan> {
-    let groups = flavour().prop_flat_map(|flavour| (Just(flavour), group(flavour), 4..=6u32));
+pub(super) fn plans() -> impl Strategy<Value = Plan> {
+    plans_of(flavour())
+}
+
+/// Draws groups that keep the classic protocol. Each library is as likely as any other.
+pub(super) fn classic_plans() -> impl Strategy<Value = Plan> {
+    let drawn = (select(ClientLibrary::ALL.to_vec()), any::<bool>(), any::<bool>());
+    plans_of(drawn.prop_map(|(client, is_cooperative, is_static)| {
+        let assignor = match client {
+            ClientLibrary::Java | ClientLibrary::Librdkafka if is_cooperative => {
+                "cooperative-sticky"
+            }
+            _ => "roundrobin",
+        };
+        let is_static = is_static && client != ClientLibrary::Kafkajs;
+        Flavour {
+            client,
+            protocol: Protocol::Classic(assignor),
+            deployed: None,
+            is_static,
+            has_pattern: false,
+        }
+    }))
+}
+
+fn plans_of(flavours: impl Strategy<Value = Flavour>) -> impl Strategy<Value = Plan> {
+    let groups = flavours.prop_flat_map(|flavour| (Just(flavour), group(flavour), 4..=6u32));
     groups.prop_flat_map(|(flavour, group, partitions)| {
         let faults = vec((moment(), fault(&group, partitions), span(50..=LONGEST_MS)), 1..=8);
         let moments = vec(moment(), group.members.len());
@@ -331,15 +357,20 @@ fn promises(plan: &Plan, flavour: Flavour, has_twin: bool) -> Vec<Expectation> {
 
 /// Draws the plans of the campaign for transactions, with KIP-848 in all groups.
 fn pipelines() -> impl Strategy<Value = Plan> {
-    (TRANSACTIONS.strategy)().prop_map(|mut plan| {
-        plan.cluster.config.extend(config(&SESSIONS));
-        let classic = Protocol::Classic("range").settings();
-        for group in plan.groups.values_mut() {
-            if matches!(group.client, ClientLibrary::Java | ClientLibrary::Librdkafka) {
-                group.config.retain(|name, _| !classic.contains_key(name));
-                group.config.extend(Protocol::Consumer("uniform").settings());
-            }
-        }
+    pipelines::plans().prop_map(|mut plan| {
+        with_consumer_protocol(&mut plan);
         plan
     })
+}
+
+/// Switches all groups to KIP-848 whose library has it.
+pub(super) fn with_consumer_protocol(plan: &mut Plan) {
+    plan.cluster.config.extend(config(&SESSIONS));
+    let classic = Protocol::Classic("range").settings();
+    for group in plan.groups.values_mut() {
+        if matches!(group.client, ClientLibrary::Java | ClientLibrary::Librdkafka) {
+            group.config.retain(|name, _| !classic.contains_key(name));
+            group.config.extend(Protocol::Consumer("uniform").settings());
+        }
+    }
 }

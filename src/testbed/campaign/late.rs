@@ -113,6 +113,7 @@ impl Late {
                 plan.producers.insert(SUCCESSOR.to_owned(), successor);
                 let start = Action::Start { actor: SUCCESSOR.to_owned() };
                 let keep = Action::AlterConfig {
+                    replace: false,
                     topic: topic_name(0),
                     config: config(&[("retention.ms", "-1")]),
                 };

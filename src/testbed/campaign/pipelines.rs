@@ -21,13 +21,14 @@ use super::blank::{blank, topic};
 use super::blank::{cluster, set};
 use super::faults::{on_links, pause};
 use super::steps::{Drawn, link, node, span, steps};
+use super::swarm::varied;
 use super::{claims::holds, draw::Campaign};
 
 /// A transactional producer, a pipeline behind it, and a group that reads its output.
 pub const TRANSACTIONS: Campaign = Campaign {
     name: "transactions",
     claim: "transactions are whole, isolated and in order, and a pipeline has each effect once, whatever fails",
-    strategy: || plans().boxed(),
+    strategy: || varied(plans()),
     must_reach: &[
         CoverageGoal::KilledInTransaction,
         CoverageGoal::KilledWhileCommitting,
@@ -48,7 +49,7 @@ const LOAD_MS: u64 = 15_000;
 const LATENCY_MS: u64 = 4;
 /// The group that reads `orders` and writes `payments`, and the one that reads `payments`.
 pub(super) const PIPELINE: &str = "pipeline";
-const SINK: &str = "sink";
+pub(super) const SINK: &str = "sink";
 pub(super) const PRODUCER: &str = "shop";
 /// The time after which a supervisor starts a program again. Fatal errors of transactions end it.
 const RESTART_AFTER: Option<Span> = Some(Span::from_millis(1_000));

@@ -7,13 +7,14 @@ use retrial_plan::{App, Controllers, GroupPlan, Guarantee, LoopStep, Plan, Produ
 use super::actors::{config, named_groups, named_producers, producer, topic_name, up_to};
 use super::blank::{blank, cluster, topic};
 use super::faults::{Kinds, Targets, faults, kinds};
+use super::swarm::varied;
 use super::{claims::holds, draw::Campaign, steps::span};
 
 /// Share groups on three brokers with replication.
 pub const QUEUES: Campaign = Campaign {
     name: "queues",
     claim: "a share group processes every record, and a leader locks each for one member at a time",
-    strategy: || plans().boxed(),
+    strategy: || varied(plans()),
     must_reach: &[
         CoverageGoal::MemberKilledWithRecordsInHand,
         CoverageGoal::DeliveredTwice,
@@ -66,7 +67,7 @@ fn loops() -> Vec<(Vec<LoopStep>, &'static str)> {
     ]
 }
 
-fn plans() -> impl Strategy<Value = Plan> {
+pub(super) fn plans() -> impl Strategy<Value = Plan> {
     // Batches are small enough for a member to finish one while its lock lasts.
     let producers = vec(producer(1, vec![config(&[("batch.size", "2048")])]), 1..=2);
     (kinds(), 1..=3u32, producers, group()).prop_flat_map(

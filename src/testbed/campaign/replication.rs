@@ -37,12 +37,13 @@ use super::claims::{claims, holds};
 use super::draw::Campaign;
 use super::faults::{crash, delay, full_disk, hold, pause, power_loss, reset, sever, slow_disk};
 use super::steps::{Drawn, node, span, steps};
+use super::swarm::varied;
 
 /// Three to five brokers under faults and operators.
 pub const REPLICATION: Campaign = Campaign {
     name: "replication",
     claim: "a cluster keeps what it has acknowledged to all, and heals, whatever happens to its machines",
-    strategy: || plans().boxed(),
+    strategy: || varied(plans()),
     must_reach: &[
         CoverageGoal::LeaderMoved,
         CoverageGoal::Leaderless,

@@ -14,13 +14,14 @@ use super::actors::{config, group, named_groups, named_producers, producer, topi
 use super::blank::{blank, cluster, topic};
 use super::claims::{claims, has, holds, keeps_order, never_doubles, writers};
 use super::steps::{Drawn, node, span, steps};
+use super::swarm::varied;
 use super::{draw::Campaign, faults::crash};
 
 /// All client libraries on topics with retention and compaction.
 pub const UPKEEP: Campaign = Campaign {
     name: "upkeep",
     claim: "clients keep their guarantees while records are removed, topics change and clients come and go",
-    strategy: || plans().boxed(),
+    strategy: || varied(plans()),
     must_reach: &[
         CoverageGoal::MemberKilledBetweenProcessingAndCommit,
         CoverageGoal::RebalanceWithRecordsInHand,
@@ -175,7 +176,15 @@ fn events(plan: &Plan) -> impl Strategy<Value = Vec<Step>> + use<> {
         (1, again.boxed()),
         (1, grows.boxed()),
     ];
-    vec((span(0..=LOAD_MS), Union::new_weighted(choices), span(500..=4_000)), 0..=6).prop_map(steps)
+    let event = (span(0..=LOAD_MS), Union::new_weighted(choices), span(500..=4_000));
+    vec(event.prop_map(returns_in_time), 0..=6).prop_map(steps)
+}
+
+/// Lets a member leave so early that it returns before the load ends, because the heal starts no closed member.
+fn returns_in_time((at, drawn, wait): (Span, Drawn, Span)) -> (Span, Drawn, Span) {
+    let latest = Span(Span::from_millis(LOAD_MS - 1).0 - wait.0);
+    let leaves = matches!(drawn, Drawn::Twice { first: Action::Stop { .. }, .. });
+    (if leaves { at.min(latest) } else { at }, drawn, wait)
 }
 
 /// Returns the guarantees that the drawn settings promise despite the drawn events.

@@ -35,7 +35,8 @@ pub(super) fn tombstone_removal(index: &Index<'_>, acked: &Acked<'_>) -> Option<
     covering.find(|event| Duration::from_nanos(event.at) >= ends).map(|event| event.id)
 }
 
-fn covers(event: &Event, acked: &Acked<'_>) -> bool {
+/// True if the event is a compaction that passed over the record.
+pub(super) fn covers(event: &Event, acked: &Acked<'_>) -> bool {
     matches!(event.kind.log(), Some((partition, LogChange::Cleaned { upto }))
 if event.id > acked.event && partition == acked.partition && *upto > acked.offset)
 }

@@ -10,6 +10,8 @@ pub(super) struct Incarnation {
     created: EventId,
     deleted: Option<EventId>,
     replicas: Vec<NodeName>,
+    /// True if it had a single replica at some time.
+    pub was_alone: bool,
     /// Where the log started each time that retention or an operator moved its start, ascending.
     starts: Vec<(EventId, Offset)>,
 }
@@ -70,6 +72,7 @@ impl<'a> Incarnations<'a> {
                 let created = Incarnation {
                     created: event.id,
                     replicas: replicas.clone(),
+                    was_alone: replicas.len() == 1,
                     ..Incarnation::default()
                 };
                 self.of.entry(partition).or_default().push(created);
@@ -77,6 +80,7 @@ impl<'a> Incarnations<'a> {
             Some((partition, PartitionChange::ReplicasChanged { replicas })) => {
                 if let Some(last) = self.of.get_mut(partition).and_then(|all| all.last_mut()) {
                     last.replicas.clone_from(replicas);
+                    last.was_alone |= replicas.len() == 1;
                 }
             }
             _ => {}

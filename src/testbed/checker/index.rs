@@ -1,6 +1,6 @@
 //! Indexes a history in one pass, so that every checker finds what it needs by look-up.
 
-use std::sync::Arc;
+use std::{cell::OnceCell, sync::Arc};
 
 use retrial_history::{
     ClientEvent, CommitKind, Delivery, Event, EventId, EventKind, Fates, FinalEvent, GroupChange,
@@ -11,8 +11,10 @@ use retrial_types::{Offset, SortedMap, TopicPartition};
 use rustc_hash::{FxBuildHasher, FxHashMap as HashMap, FxHashSet as HashSet};
 
 use super::incarnations::{Incarnation, Incarnations};
+use super::loads::Loads;
 use super::{
-    causes::Tenures, faults::FaultModel, replicas::ReplicaModel, transactions::Transactions,
+    causes::Tenures, faults::FaultModel, mistakes::Mistake, replicas::ReplicaModel,
+    transactions::Transactions,
 };
 
 /// A send that was acknowledged.
@@ -108,8 +110,7 @@ pub struct Index<'a> {
     pub(super) share_loads: SortedMap<(&'a str, &'a TopicPartition), Vec<&'a Event>>,
     /// Commits of a group by partition, in order: as its coordinator accepted them, and as its members got the answer.
     pub(super) commits: SortedMap<(&'a str, &'a TopicPartition), Vec<Commit<'a>>>,
-    /// The last load of each group: by this broker, or by any (`None`).
-    loads: HashMap<(&'a str, Option<&'a NodeName>), EventId>,
+    loads: Loads<'a>,
     /// Events that a coordinator reported after another had loaded the group. Such commits are older than all that the
     /// other accepted, and in force if it accepted none.
     pub(super) overtaken: HashSet<EventId>,
@@ -145,6 +146,10 @@ pub struct Index<'a> {
     pub(super) read_back: EventId,
     /// The bound or bug that ended the trial early.
     pub(super) cut_short: Option<&'a Event>,
+    /// The last time that the trial stood still.
+    pub(super) stood_still: Option<EventId>,
+    /// Found when the first violation needs its cause.
+    pub(super) mistakes: OnceCell<Vec<Mistake>>,
 }
 
 impl<'a> Index<'a> {
@@ -170,7 +175,7 @@ impl<'a> Index<'a> {
             positions: SortedMap::new(),
             share_loads: SortedMap::new(),
             commits: SortedMap::new(),
-            loads: HashMap::default(),
+            loads: Loads::default(),
             overtaken: HashSet::default(),
             fault_model: FaultModel::of(history),
             faults: Vec::new(),
@@ -190,6 +195,8 @@ impl<'a> Index<'a> {
             late: HashMap::default(),
             read_back: EventId(u32::MAX),
             cut_short: None,
+            stood_still: None,
+            mistakes: OnceCell::new(),
         };
         history.events.iter().for_each(|event| index.take(event));
         index
@@ -197,6 +204,7 @@ impl<'a> Index<'a> {
 
     fn take(&mut self, event: &'a Event) {
         self.incarnations.take(event);
+        self.loads.take(event);
         self.take_tenure(event);
         match &event.kind {
             EventKind::Program(ProgramEvent::Sent { record, .. }) => {
@@ -238,14 +246,15 @@ impl<'a> Index<'a> {
                 self.share_loads.entry((group, partition)).or_default().push(event);
             }
             EventKind::Group { group, change: GroupChange::Loaded { .. } } => {
-                self.loads.insert((group, None), event.id);
-                self.loads.insert((group, Some(&event.node)), event.id);
+                if self.loads.is_overtaken(group, &event.node) {
+                    self.overtaken.insert(event.id);
+                }
             }
             EventKind::Group {
                 group,
                 change: GroupChange::OffsetsCommitted { client, offsets },
             } => {
-                if self.is_overtaken(group, &event.node) {
+                if self.loads.is_overtaken(group, &event.node) {
                     self.overtaken.insert(event.id);
                 }
                 self.take_commit(event, group, client, offsets);
@@ -262,6 +271,7 @@ impl<'a> Index<'a> {
                 self.logs.insert(partition, log);
                 self.take_keys(partition, records, event.id);
             }
+            EventKind::Trial(TrialEvent::StoodStill { .. }) => self.stood_still = Some(event.id),
             EventKind::Final(FinalEvent::Leaderless { partition }) => {
                 self.leaderless.push(partition)
             }
@@ -319,7 +329,7 @@ impl<'a> Index<'a> {
                 | Reconciling { .. },
             )) => {
                 // A coordinator that another one has replaced may not know it yet.
-                if self.is_overtaken(group, &event.node) {
+                if self.loads.is_overtaken(group, &event.node) {
                     self.overtaken.insert(event.id);
                     return;
                 }
@@ -330,11 +340,6 @@ impl<'a> Index<'a> {
         if let Some(group) = group {
             self.tenures.take(event, group);
         }
-    }
-
-    /// True if another coordinator has loaded the group after this one.
-    fn is_overtaken(&self, group: &str, coordinator: &NodeName) -> bool {
-        self.loads.get(&(group, Some(coordinator))) < self.loads.get(&(group, None))
     }
 
     fn take_key(&mut self, acked: &Acked<'a>) {

@@ -10,8 +10,8 @@ use super::replication::{self, Broken};
 use super::verdict::{Verdict, Violation, ranges};
 use super::{
     agreement, causes::or_lost_metadata, commits, delivery::Ledger, effects, facts, index::Index,
-    liveness, order, owners, polls, positions, rebalances, replicas::ReplicaModel, survival,
-    transactions, writes,
+    liveness, mistakes, order, owners, polls, positions, rebalances, replicas::ReplicaModel,
+    survival, transactions, writes,
 };
 
 /// The result of one expectation.
@@ -146,13 +146,14 @@ fn expectations(plan: &Plan, history: &History, index: &Index<'_>) -> Vec<Judgem
 pub fn check(index: &Index<'_>, guarantee: Guarantee, of: &str) -> Verdict {
     match (judge_rest(index, guarantee, of), index.leaderless(of)) {
         (Verdict::Holds { .. } | Verdict::Unknown { .. }, Some(partition))
-            if guarantee != Guarantee::WritesAccepted =>
+            if !matches!(guarantee, Guarantee::WritesAccepted | Guarantee::ProtocolKept) =>
         {
             let why = "no replica may lead it without an unclean election";
             Verdict::unknown(format!("{partition} could not be read at the end: {why}"))
         }
         (Verdict::Violated { violations }, _) => {
-            let violations = violations.into_iter().map(|it| or_lost_metadata(index, it)).collect();
+            let violations = violations.into_iter().map(|it| or_lost_metadata(index, it));
+            let violations = violations.map(|it| mistakes::or_mistake(index, of, it)).collect();
             Verdict::Violated { violations }
         }
         (verdict, _) => verdict,
@@ -223,6 +224,7 @@ fn judge_rest(index: &Index<'_>, guarantee: Guarantee, of: &str) -> Verdict {
         Guarantee::LastStableOffsetAdvances => at_end(transactions::last_stable_offset_advances),
         Guarantee::NoReadCycle => transactions::no_read_cycle(index),
         Guarantee::NoWriteCycle => at_end(|index, _| transactions::no_write_cycle(index)),
+        Guarantee::ProtocolKept => mistakes::protocol_kept(index),
         Guarantee::OneHolder | Guarantee::AcknowledgedIsFinal | Guarantee::ProcessedInOrder => {
             unreachable!("`shares` has judged it")
         }

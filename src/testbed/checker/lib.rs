@@ -22,6 +22,8 @@ mod index;
 mod judge;
 mod leadership;
 mod liveness;
+mod loads;
+mod mistakes;
 mod order;
 mod owed;
 mod owners;

@@ -76,7 +76,7 @@ fn given_twice(event: EventId, change: &GroupChange) -> Vec<Violation> {
     let breaches = revoking.iter().chain(owners).filter_map(|(partition, owner)| {
         let other = given.insert(partition, owner)?;
         let what = format!("{other} and {owner} were both given {partition}");
-        Some(Violation::new("two-owners", what, Cause::Unexplained).because(event, says.as_str()))
+        Some(Violation::new("two-owners", what, Cause::NotRevoked).because(event, says.as_str()))
     });
     breaches.collect()
 }

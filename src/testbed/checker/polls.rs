@@ -1,7 +1,7 @@
 //! Checks that the offsets of each consumer rise, and that it passes over no record.
 
 use retrial_history::{
-    ClientEvent, Event, EventId, MachineEvent, NodeName, PositionReason, ProgramEvent,
+    ClientEvent, Delivery, Event, EventId, MachineEvent, NodeName, PositionReason, ProgramEvent,
 };
 use retrial_plan::{Cause, RecordAt};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
@@ -13,11 +13,11 @@ use super::verdict::{Breaches, Verdict, Violation, at, ranges};
 
 /// The lowest offset that each consumer may read next in each of its partitions, and since when.
 #[derive(Default)]
-struct Cursors<'a>(SortedMap<(&'a NodeName, &'a TopicPartition), (Offset, EventId)>);
+pub(super) struct Cursors<'a>(SortedMap<(&'a NodeName, &'a TopicPartition), (Offset, EventId)>);
 
 impl<'a> Cursors<'a> {
-    /// Records events that set or end positions; the caller records deliveries.
-    fn follow(&mut self, event: &'a Event) {
+    /// Records events that set or end positions.
+    pub(super) fn follow(&mut self, event: &'a Event) {
         match event.kind.client() {
             Some(ClientEvent::PositionSet { partition, offset, .. }) => {
                 self.0.insert((&event.node, partition), (*offset, event.id));
@@ -32,6 +32,23 @@ impl<'a> Cursors<'a> {
         if let Some(MachineEvent::Stopped { .. }) = event.kind.machine() {
             self.0.retain(|(node, _), _| *node != &event.node);
         }
+    }
+
+    /// Moves the consumer behind a record of this poll. Returns where it was, and since when.
+    pub(super) fn advance(
+        &mut self,
+        poll: &'a Event,
+        record: &'a Delivery,
+    ) -> Option<(Offset, EventId)> {
+        self.0.insert((&poll.node, &record.partition), (record.offset + 1, poll.id))
+    }
+
+    pub(super) fn of(
+        &self,
+        node: &'a NodeName,
+        partition: &'a TopicPartition,
+    ) -> Option<(Offset, EventId)> {
+        self.0.get(&(node, partition)).copied()
     }
 }
 
@@ -154,10 +171,7 @@ fn walk<'a>(
         }
         for record in records {
             examined += 1;
-            let next = (record.offset + 1, event.id);
-            let key = (&event.node, &record.partition);
-            let stood = cursors.0.insert(key, next);
-            if let Some((cursor, since)) = stood {
+            if let Some((cursor, since)) = cursors.advance(event, record) {
                 violations.extend(judge(cursor, &record.partition, record.offset, event, since));
             }
         }

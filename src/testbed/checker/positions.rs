@@ -89,6 +89,15 @@ impl<'a> Account<'a> {
             | GroupChange::Reconciling { members, .. } => {
                 self.members.insert(&event.node, members.iter().map(|member| &**member).collect());
             }
+            // A coordinator may learn of a deletion when the topic is there again.
+            GroupChange::OffsetsRemoved { partitions } => {
+                let incarnations = &self.index.incarnations;
+                self.commits.retain(|partition, _| {
+                    let is_again =
+                        incarnations.is_again(partition, incarnations.at(partition, event.id));
+                    !(is_again && partitions.contains(partition))
+                });
+            }
             GroupChange::OffsetsPending { client, .. } => {
                 self.check_member(event, client);
                 self.pending.insert(client);

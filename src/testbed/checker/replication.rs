@@ -2,10 +2,7 @@
 
 use std::sync::Arc;
 
-use retrial_history::{
-    Delivery, Event, EventId, EventKind, History, ProgramEvent, RecordId, ReplicaChange,
-};
-use retrial_plan::Cause;
+use retrial_history::{Event, EventId, History, RecordId};
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -13,7 +10,7 @@ use super::causes::{Reason, why_vanished};
 use super::index::{Acked, Index};
 use super::replicas::{Breach, Invariant, METADATA, ReplicaModel};
 use super::verdict::{Breaches, Evidence, Verdict, Violation, at};
-use super::{compaction::may_remove, survival::instead};
+use super::{compaction::may_remove, mistakes::above_high_watermark, survival::instead};
 
 /// The name in `of` of a guarantee about the whole cluster.
 const CLUSTER: &str = "cluster";
@@ -34,7 +31,7 @@ pub struct Broken {
 /// Returns the first breach without an excuse. With a historical behaviour switched on it returns none, because
 /// invariants may then break and the guarantees report it. The same goes for Apache Kafka, of which not all is seen.
 pub(super) fn broken(history: &History, replicas: &ReplicaModel<'_>) -> Option<Broken> {
-    if !history.setup.behaviours.is_empty() || history.setup.apache_kafka {
+    if history.setup.has_past_bugs() || history.setup.apache_kafka {
         return None;
     }
     let mut unexcused = replicas.breaches().iter().filter(|breach| !breach.excused);
@@ -130,45 +127,8 @@ pub(super) fn committed_reads_stable(index: &Index<'_>, group: &str) -> Verdict 
         breaches.add(key, at(partition, offset), || lost.violation(event, reason));
     }
     let mut violations = breaches.into_violations();
-    violations.extend(read_above_high_watermark(index, group));
+    violations.extend(above_high_watermark(index, group));
     Verdict::of(index, examined, violations, "no record was delivered")
-}
-
-/// Returns the first record that the group got before any broker had shown it as committed. Such a record is seldom lost
-/// afterwards, so the logs at the end hardly ever show this.
-fn read_above_high_watermark(index: &Index<'_>, group: &str) -> Option<Violation> {
-    // The high watermarks of Apache Kafka show only in some of its answers.
-    if index.history.setup.apache_kafka {
-        return None;
-    }
-    let mut highest: HashMap<&TopicPartition, (Offset, EventId)> = HashMap::default();
-    for event in &index.history.events {
-        match &event.kind {
-            EventKind::Replica { partition, change: ReplicaChange::HighWatermark { offset } } => {
-                let known = highest.entry(partition).or_insert((*offset, event.id));
-                *known = (*known).max((*offset, event.id));
-            }
-            EventKind::Program(ProgramEvent::Polled { records })
-                if index.group_of(&event.node) == Some(group) =>
-            {
-                for Delivery { partition, offset, .. } in records {
-                    let Some((shown, since)) =
-                        highest.get(partition).filter(|(shown, _)| shown <= offset)
-                    else {
-                        continue;
-                    };
-                    let place = at(partition, *offset);
-                    let what = format!("{group} got {place}, which is above the high watermark");
-                    let violation = Violation::new("uncommitted-read", what, Cause::Unexplained)
-                        .because(*since, format!("the high watermark of {partition} is {shown}"))
-                        .because(event.id, format!("{} got {place}", event.node));
-                    return Some(violation.of([place]));
-                }
-            }
-            _ => {}
-        }
-    }
-    None
 }
 
 /// A record that was read, and the record that took its place.

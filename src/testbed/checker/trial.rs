@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use retrial_history::History;
 use retrial_plan::Plan;
+use retrial_types::Decisions;
 
 use crate::{Broken, Judgement};
 
@@ -25,6 +26,8 @@ pub struct Trial {
     pub virtual_time: Duration,
     /// Messages written onto the simulated network: requests and their answers.
     pub messages: u64,
+    /// The named decisions that the code of the brokers and clients came to.
+    pub decisions: Decisions,
     pub end: TrialEnd,
 }
 

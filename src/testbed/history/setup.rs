@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use indexmap::IndexMap;
 use retrial_plan::EffectKind;
+use retrial_types::Offset;
 
 /// All that checkers know of a trial besides its events.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -17,12 +18,26 @@ pub struct Setup {
     /// True if the brokers are those of Apache Kafka. The history then has what they write and send, and not all of their
     /// state.
     pub apache_kafka: bool,
+    /// How long a coordinator may rightly keep a simulated member that is gone.
+    pub longest_session: Duration,
+    /// True if a client is a real program.
+    pub has_programs: bool,
     /// Names of the historical behaviours that were switched on.
     pub behaviours: Vec<Arc<str>>,
     /// Machines that vote in the metadata quorum.
     pub voters: Vec<Arc<str>>,
     /// `min.insync.replicas` of topics that the plan does not name.
     pub min_insync_replicas: u32,
+}
+
+/// The switches that break no invariant. They choose among protocols that Kafka still has, or may get.
+const PROTOCOLS: [&str; 2] = ["first-sequence-on-empty-state", "transaction-version"];
+
+impl Setup {
+    /// True if a behaviour is switched on that may break what holds in every other trial.
+    pub fn has_past_bugs(&self) -> bool {
+        self.behaviours.iter().any(|behaviour| !PROTOCOLS.contains(&&**behaviour))
+    }
 }
 
 /// A topic of the plan, with the settings that decide which records must stay.
@@ -37,6 +52,8 @@ pub struct TopicSetup {
     pub tombstones_stay: Option<Duration>,
     /// How long retention must keep a record; `None` if it may go earlier, or nothing deletes it.
     pub retention: Option<Duration>,
+    /// The highest offset before which an operator deletes records; `None` if records may also go in other ways.
+    pub deleted_before: Option<Offset>,
 }
 
 /// A producer, with the settings that decide what it is promised.
@@ -67,7 +84,7 @@ pub struct GroupSetup {
     pub reader: bool,
     /// True if its consumers get only committed records: `isolation.level=read_committed`.
     pub read_committed: bool,
-    /// The steps in which an operator deletes the group, by their index in the plan.
+    /// The steps in which an operator takes offsets from the group without a commit, by their index in the plan.
     pub deleted_by: Vec<usize>,
     /// The steps that start a member with other settings, by their index in the plan.
     pub reconfigured_by: Vec<usize>,

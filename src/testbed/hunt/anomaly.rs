@@ -90,7 +90,7 @@ impl Find {
         Some(Find { story: text.lines().map(str::to_owned).collect(), ..find })
     }
 
-    /// Runs one seed in [`TWICE_EVERY`] a second time, with `again`. Returns a find if the two runs differ.
+    /// Runs one seed in `TWICE_EVERY` a second time, with `again`. Returns a find if the two runs differ.
     pub fn of_repetition(trial: &Trial, again: impl FnOnce() -> Trial) -> Option<Find> {
         if !trial.seed.is_multiple_of(TWICE_EVERY) || !trial.plan.is_repeatable() {
             return None;
@@ -110,12 +110,22 @@ impl fmt::Display for Find {
 /// Returns the anomalies that the plan does not expect. A plan without expectations expects none.
 pub fn unexpected(trial: &Trial) -> Vec<Find> {
     let mut finds: Vec<Find> = of_end(trial).into_iter().collect();
+    // The violations after a bug follow from it, and their causes would mislead.
+    if matches!(trial.end, TrialEnd::Crashed { .. } | TrialEnd::Broken(_)) {
+        return finds;
+    }
     if trial.plan.expectations.is_empty() {
         for finding in survey(&trial.plan, &trial.history) {
             add_violations(trial, finding.guarantee, &finding.of, &finding.verdict, &mut finds);
         }
     }
     add_judged(trial, false, &mut finds);
+    // So do those after a mistake of a broker or a client, and a standstill.
+    let mistake =
+        finds.iter().find(|it| matches!(it.anomaly, Anomaly::Violated(Guarantee::ProtocolKept, _)));
+    if let Some(mistake) = mistake {
+        return vec![mistake.clone()];
+    }
     finds
 }
 
@@ -142,7 +152,7 @@ fn of_end(trial: &Trial) -> Option<Find> {
     })
 }
 
-fn without_numbers(text: &str) -> String {
+pub(crate) fn without_numbers(text: &str) -> String {
     text.replace(|sign: char| sign.is_ascii_digit(), "")
 }
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use retrial_campaign::{Campaign, campaigns, entries};
-use retrial_plan::Plan;
+use retrial_campaign::{Campaign, Entry, campaigns, entries};
+use retrial_plan::{Expectation, Guarantee, Plan};
 use retrial_scenario::{Scenario, nearest, to_toml};
 
 /// Gives a plan for each seed.
@@ -14,10 +14,10 @@ pub struct Ground {
 }
 
 enum Plans {
-    /// `past` restores a former behaviour of Kafka, and `overrides` are as for a file.
+    /// `past` is a former behaviour of Kafka, and `overrides` are as for a file.
     Drawn {
         campaign: &'static Campaign,
-        past: fn(&mut Plan),
+        past: Option<Entry>,
         overrides: Vec<String>,
     },
     Written(Arc<Plan>),
@@ -38,9 +38,9 @@ impl Ground {
         let overrides = overrides.to_vec();
         let entries = entries();
         let plans = if let Some(campaign) = campaigns().into_iter().find(|it| it.name == name) {
-            Plans::Drawn { campaign, past: |_| {}, overrides }
+            Plans::Drawn { campaign, past: None, overrides }
         } else if let Some(entry) = entries.iter().find(|it| it.name == name || it.number == name) {
-            Plans::Drawn { campaign: entry.campaign, past: entry.past, overrides }
+            Plans::Drawn { campaign: entry.campaign, past: Some(*entry), overrides }
         } else {
             let names = campaigns().into_iter().map(|campaign| campaign.name);
             let near = nearest(name, names.chain(entries.iter().map(|entry| entry.name)));
@@ -73,7 +73,13 @@ impl Ground {
             Plans::Drawn { campaign, past, overrides } => (campaign, past, overrides),
         };
         let mut plan = Arc::unwrap_or_clone(campaign.plan(seed));
-        past(&mut plan);
+        if let Some(entry) = past {
+            (entry.past)(&mut plan);
+            // Its settings may break other claims too, and the hunt would end at one of those.
+            plan.expectations.retain(|claim| {
+                matches!(claim, Expectation::Guarantee { guarantee, .. } if entry.breaks.contains(guarantee) || *guarantee == Guarantee::ProtocolKept)
+            });
+        }
         if overrides.is_empty() {
             return Ok(Arc::new(plan));
         }

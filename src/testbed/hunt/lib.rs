@@ -23,7 +23,7 @@ mod summary;
 #[cfg(test)]
 mod tests;
 
-pub use anomaly::{Anomaly, Find, TWICE_EVERY, finds, unexpected};
+pub use anomaly::{Anomaly, Find, finds};
 pub use futures::{Curve, futures};
 pub use ground::Ground;
 pub use search::{Hunt, Shard};

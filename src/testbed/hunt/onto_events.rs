@@ -6,7 +6,7 @@
 use rand::{RngExt as _, seq::IndexedRandom as _};
 use rand_chacha::ChaCha8Rng;
 use retrial_checker::Trial;
-use retrial_plan::{Action, EventName, NodeRef, Plan, Step, Target, Trigger};
+use retrial_plan::{Action, NodeRef, Plan, Step, Target, Trigger};
 use retrial_trial::{Occurrence, occurrences};
 use retrial_types::{SortedMap, node_id};
 
@@ -14,6 +14,8 @@ use crate::ground::is_valid;
 
 /// How often another event is drawn, if a file could not name the last one.
 const ATTEMPTS: usize = 5;
+/// The share of crashes and pauses that strike the broker of their event.
+const AIMED: f64 = 0.75;
 
 /// Returns the trial's plan with one fault at an event; `None` if it has no fault to move.
 pub(crate) fn onto_event(trial: &Trial, rng: &mut ChaCha8Rng) -> Option<Plan> {
@@ -21,18 +23,20 @@ pub(crate) fn onto_event(trial: &Trial, rng: &mut ChaCha8Rng) -> Option<Plan> {
     let movable: Vec<usize> = (0..steps.len()).filter(|at| is_movable(&steps[*at])).collect();
     // Before the first step a cluster may still be starting.
     let first = steps.iter().filter_map(time_of).min()?;
-    let mut by_name: SortedMap<EventName, Vec<Occurrence>> = SortedMap::new();
-    for occurrence in occurrences(&trial.history).into_iter().filter(|it| it.at >= first) {
-        by_name.entry(occurrence.name).or_default().push(occurrence);
-    }
-    // Each kind of event is as likely as any other, however rare it is.
-    let kinds: Vec<&Vec<Occurrence>> = by_name.values().collect();
+    let mut events = occurrences(&trial.history);
+    events.retain(|event| event.at >= first);
     for _ in 0..ATTEMPTS {
-        let occurrence = kinds.choose(rng)?.choose(rng)?;
         let step = *movable.choose(rng)?;
+        // A power loss stays with its machine, so it goes to the events of that machine.
+        let only_on = match &steps[step].action {
+            Action::PowerLoss { node: NodeRef::Name(name) } => Some(name),
+            _ => None,
+        };
+        let suited = events.iter().filter(|it| only_on.is_none_or(|name| **name == *it.node));
+        let Some(occurrence) = choose(suited, rng) else { continue };
         let mut plan = Plan::clone(&trial.plan);
         plan.steps[step].trigger = occurrence.trigger();
-        if rng.random_bool(0.5) {
+        if rng.random_bool(AIMED) {
             aim(&mut plan, step, &occurrence.node);
         }
         if is_valid(&plan) {
@@ -40,6 +44,19 @@ pub(crate) fn onto_event(trial: &Trial, rng: &mut ChaCha8Rng) -> Option<Plan> {
         }
     }
     None
+}
+
+/// Draws an event. Each kind of event in each topic is as likely as any other, however rare it is.
+fn choose<'a>(
+    events: impl Iterator<Item = &'a Occurrence>,
+    rng: &mut ChaCha8Rng,
+) -> Option<&'a Occurrence> {
+    let mut by_kind: SortedMap<_, Vec<&Occurrence>> = SortedMap::new();
+    for event in events {
+        by_kind.entry((event.name, &event.topic)).or_default().push(event);
+    }
+    let kinds: Vec<&Vec<&Occurrence>> = by_kind.values().collect();
+    kinds.choose(rng)?.choose(rng).copied()
 }
 
 fn time_of(step: &Step) -> Option<u64> {

@@ -13,13 +13,17 @@ use std::{
 
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
-use retrial_checker::{CoverageGoal, Trial, reached};
+use retrial_checker::{Trial, Verdict, reached};
 use retrial_env::Lock;
-use retrial_plan::Plan;
+use retrial_plan::{Expectation, Plan};
 use retrial_trial::run_trial;
 use retrial_types::SortedSet;
 
-use crate::{Find, Found, Ground, Summary, onto_events::onto_event, unexpected};
+use crate::anomaly::{unexpected, without_numbers};
+use crate::{Find, Found, Ground, Summary, onto_events::onto_event};
+
+/// A variation that reaches something new earns another one, up to so many times the number that was asked for.
+const MOST_EARNED: u32 = 3;
 
 /// The part of the seeds that one of several machines takes: those that leave `index` when divided by `count`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -59,17 +63,19 @@ pub struct Hunt {
     pub variations: u32,
 }
 
-/// A trial, with the states that it reached and its unexpected anomalies.
+/// A trial, with the states and decisions that it reached and its unexpected anomalies.
 struct Examined {
     trial: Trial,
-    states: SortedSet<CoverageGoal>,
+    states: SortedSet<String>,
     finds: Vec<Find>,
 }
 
 impl Examined {
     fn run(plan: &Arc<Plan>, seed: u64) -> Examined {
         let trial = run_trial(plan, None, seed);
-        Examined { states: reached(&trial.history), finds: unexpected(&trial), trial }
+        let states = reached(&trial.history).into_iter().map(|state| state.to_string());
+        let decisions = trial.decisions.0.iter().map(|name| (*name).to_owned());
+        Examined { states: states.chain(decisions).collect(), finds: unexpected(&trial), trial }
     }
 }
 
@@ -158,22 +164,24 @@ impl Hunt {
     }
 
     /// Runs a seed's plan and its variations, until one of them finds something. A variation that reaches a new state
-    /// becomes the plan that is varied.
+    /// or decision becomes the plan that is varied, and earns another variation.
     fn trials(&self, ground: &Ground, seed: u64) -> Result<Vec<Examined>, String> {
         let mut trials = vec![Examined::run(&ground.plan(seed)?, seed)];
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut base = 0;
         let mut states = trials[0].states.clone();
+        let mut variations = self.variations;
         while ground.is_drawn()
-            && trials.len() <= self.variations as usize
+            && trials.len() <= variations as usize
             && trials.last().is_some_and(|last| last.finds.is_empty())
             && let Some(plan) = onto_event(&trials[base].trial, &mut rng)
         {
             let varied = Examined::run(&Arc::new(plan), seed);
             let known = states.len();
-            states.extend(varied.states.iter().copied());
+            states.extend(varied.states.iter().cloned());
             if states.len() > known {
                 base = trials.len();
+                variations = (variations + 1).min(MOST_EARNED * self.variations);
             }
             trials.push(varied);
         }
@@ -195,9 +203,12 @@ fn sum(ground: &Ground, trials: &[Examined]) -> Summary {
     for Examined { trial, states, .. } in trials {
         summary.simulated += trial.virtual_time;
         for state in states {
-            *summary.reached.entry(state.to_string()).or_default() += 1;
+            let by_ground = summary.reached.entry(state.clone()).or_default();
+            *by_ground.entry(ground.name.clone()).or_default() += 1;
         }
     }
+    // A moved fault may leave a claim without anything to judge.
+    count_verdicts(&trials[0].trial, &mut summary);
     let Examined { trial: last, finds, .. } = trials.last().expect("a seed has a trial");
     let mut finds = finds.clone();
     if finds.is_empty() && !ground.is_drawn() {
@@ -209,4 +220,19 @@ fn sum(ground: &Ground, trials: &[Examined]) -> Summary {
         summary.merge(Summary { found: vec![found], ..Summary::default() });
     }
     summary
+}
+
+fn count_verdicts(trial: &Trial, summary: &mut Summary) {
+    for judgement in &trial.judgements {
+        let expectation = &trial.plan.expectations[judgement.expectation];
+        let Expectation::Guarantee { guarantee, .. } = expectation else { continue };
+        match &judgement.verdict {
+            Some(Verdict::Holds { .. }) => *summary.held.entry(*guarantee).or_default() += 1,
+            Some(Verdict::Unknown { reason, .. }) => {
+                let reasons = summary.unknown.entry(*guarantee).or_default();
+                *reasons.entry(without_numbers(reason)).or_default() += 1;
+            }
+            Some(Verdict::Violated { .. }) | None => {}
+        }
+    }
 }

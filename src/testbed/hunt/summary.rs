@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use retrial_plan::Guarantee;
 use serde::{Deserialize, Serialize};
 
 use crate::{Anomaly, Find};
@@ -18,8 +19,12 @@ pub struct Summary {
     pub trials: u64,
     /// The virtual time of these trials.
     pub simulated: Duration,
-    /// How many trials reached each state.
-    pub reached: BTreeMap<String, u64>,
+    /// For each state of a history and each decision of the code: how many trials of each ground reached it.
+    pub reached: BTreeMap<String, BTreeMap<String, u64>>,
+    /// How often each guarantee that a drawn plan expects has held, with something to judge.
+    pub held: BTreeMap<Guarantee, u64>,
+    /// How often each could not be judged, by the reason.
+    pub unknown: BTreeMap<Guarantee, BTreeMap<String, u64>>,
     /// Each anomaly of each ground, in their order.
     pub found: Vec<Found>,
 }
@@ -44,7 +49,11 @@ impl Summary {
         self.trials += other.trials;
         self.simulated += other.simulated;
         for (state, trials) in other.reached {
-            *self.reached.entry(state).or_default() += trials;
+            add(self.reached.entry(state).or_default(), trials);
+        }
+        add(&mut self.held, other.held);
+        for (guarantee, reasons) in other.unknown {
+            add(self.unknown.entry(guarantee).or_default(), reasons);
         }
         for found in other.found {
             match self.found.binary_search_by(|known| known.key().cmp(&found.key())) {
@@ -57,6 +66,12 @@ impl Summary {
     /// True if a seed gave two different runs. No other result means anything then.
     pub fn is_not_deterministic(&self) -> bool {
         self.found.iter().any(|found| found.find.anomaly == Anomaly::NotDeterministic)
+    }
+}
+
+fn add<K: Ord>(counts: &mut BTreeMap<K, u64>, more: BTreeMap<K, u64>) {
+    for (key, count) in more {
+        *counts.entry(key).or_default() += count;
     }
 }
 

@@ -4,11 +4,13 @@ use std::{ops::ControlFlow, sync::Arc, time::Duration};
 
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
+use retrial_checker::{Trial, TrialEnd};
 use retrial_history::TrialEvent;
 use retrial_plan::{Cause, Guarantee, Plan, Trigger};
 use retrial_scenario::Scenario;
 use retrial_trial::{Fork, Job, occurrences, run_future, run_trial};
 
+use crate::anomaly::{TWICE_EVERY, unexpected};
 use crate::{onto_events::onto_event, *};
 
 /// The crash between processing and commit matters. The other faults, `web` and `audit` do not.
@@ -108,6 +110,40 @@ fn a_stopped_hunt_goes_on_behind_its_last_seed() {
     assert_eq!(sum.seeds, 3);
     sum.merge(sum_of(&hunt, 3, 2));
     assert_eq!(sum, sum_of(&hunt, 0, 1));
+}
+
+#[test]
+fn some_seeds_run_twice_and_a_second_run_that_differs_is_a_find() {
+    let plan = plan_of(NOISY);
+    let trial = run_trial(&plan, None, TWICE_EVERY);
+    assert_eq!(Find::of_repetition(&trial, || trial.clone()), None);
+    let drifted =
+        Find::of_repetition(&trial, || Trial { seed: trial.seed, ..run_trial(&plan, None, 1) });
+    assert!(drifted.unwrap().to_string().starts_with("not deterministic: seed 50"));
+    let other = Trial { seed: TWICE_EVERY + 1, ..trial };
+    assert_eq!(Find::of_repetition(&other, || unreachable!("this seed runs once")), None);
+}
+
+#[test]
+fn a_standstill_is_a_find_and_a_crash_hides_the_violations_after_it() {
+    let trial = failing().0.run();
+    let anomalies = |end| {
+        let finds = unexpected(&Trial { end, ..trial.clone() });
+        finds.into_iter().map(|find| find.anomaly).collect::<Vec<_>>()
+    };
+    let idle = anomalies(TrialEnd::NoProgress { what: "idle".into() });
+    assert!(idle[0] == Anomaly::NoProgress("idle".into()) && idle.contains(&TWICE), "{idle:?}");
+    let crashed = anomalies(TrialEnd::Crashed { node: "b1".into(), message: "bug".into() });
+    assert_eq!(crashed, [Anomaly::Crash("bug".into())]);
+}
+
+#[test]
+fn a_variation_that_reaches_something_new_earns_another() {
+    let grounds = vec![Ground::named("replication-small", &[]).unwrap()];
+    let hunt = Hunt { grounds, seeds: 0..=9, shard: "0/1".parse().unwrap(), variations: 1 };
+    let sum = sum_of(&hunt, 0, 2);
+    assert!((21..=40).contains(&sum.trials), "{}", sum.trials);
+    assert!(sum.reached.keys().any(|name| name.starts_with("leader: ")), "{:?}", sum.reached);
 }
 
 #[test]

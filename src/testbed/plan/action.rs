@@ -419,6 +419,9 @@ pub enum Action {
         #[serde(deserialize_with = "settings")]
         #[schemars(schema_with = "topic_settings")]
         config: ConfigMap,
+        /// True if all other settings of the topic go back to their defaults, as with the older API AlterConfigs.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        replace: bool,
     },
     /// An operator sets the committed offsets of a group `to` "beginning", "end", an offset, or the first records since a
     /// time of the trial: "90s". The group must have no members.
@@ -430,6 +433,11 @@ pub enum Action {
     },
     /// An operator deletes a group with its committed offsets. The group must have no members.
     DeleteGroup { group: String },
+    /// An operator deletes the offsets that a group has in its topics. The group must have no members.
+    DeleteOffsets { group: String },
+    /// An operator asks each broker about its topics, groups, transactions and the quorum. The trial ends as a crash if an
+    /// answer contradicts itself.
+    Describe,
     /// An operator deletes the records of a partition `before` an offset.
     DeleteRecords {
         #[schemars(with = "String")]
@@ -557,8 +565,9 @@ impl fmt::Display for Action {
             Action::AddPartitions { topic, partitions } => {
                 write!(f, "give topic {topic} {partitions} partitions")
             }
-            Action::AlterConfig { topic, config } => {
-                write!(f, "set {} of topic {topic}", listed(config))
+            Action::AlterConfig { topic, config, replace } => {
+                let only = if *replace { "only " } else { "" };
+                write!(f, "set {only}{} of topic {topic}", listed(config))
             }
             Action::Reassign { partition, replicas } => {
                 write!(f, "move {partition} to {}", replicas.join(", "))
@@ -576,6 +585,8 @@ impl fmt::Display for Action {
                 write!(f, "set the committed offsets of {group} to {to}")
             }
             Action::DeleteGroup { group } => write!(f, "delete group {group}"),
+            Action::DeleteOffsets { group } => write!(f, "delete the offsets of {group}"),
+            Action::Describe => f.write_str("describe the cluster"),
             Action::DeleteRecords { partition, before } => {
                 write!(f, "delete the records of {partition} before {before}")
             }

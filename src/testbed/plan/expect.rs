@@ -190,7 +190,7 @@ pub enum Cause {
     /// Retention or an operator deleted the record before the group had read it.
     DeletedBeforeRead,
     /// Retention deleted the record before retention.ms had passed, because the record's timestamp or the broker's clock
-    /// was wrong.
+    /// was wrong. Or a broker deleted more records than an operator had named.
     DeletedEarly,
     /// The program could not start its work: its client was refused, or its coordinator did not answer.
     CouldNotStart,
@@ -266,6 +266,34 @@ pub enum Cause {
     Redelivered,
     /// Several members of a share group worked on one partition at the same time.
     SharedPartition,
+    /// A bug: a leader or a coordinator confirmed a write before its followers had it.
+    AnsweredEarly,
+    /// A bug: the producer told its program another offset than the record has, or a failure of a record that is written.
+    WrongAnswer,
+    /// A bug: the leader took a new batch for the retry of an earlier one, and did not append it.
+    TakenForDuplicate,
+    /// A bug: compaction removed the last committed record of a key.
+    RemovedByCompaction,
+    /// A bug: a broker gave a consumer a record above its high watermark.
+    ReadAboveHighWatermark,
+    /// A bug: the last stable offset passed a transaction that was open.
+    ReadPastOpenTransaction,
+    /// A bug: a consumer with read_committed got an aborted record. The broker did not list its transaction, or the client
+    /// did not skip it.
+    AbortNotSkipped,
+    /// A bug: a poll left out records at the consumer's position, or returned earlier ones.
+    WrongRecordsPolled,
+    /// A bug: a consumer took its position for out of range or truncated, although the log has it.
+    PositionGivenUp,
+    /// A bug: a member did not start at the group's last accepted commit, although no log has lost that.
+    WrongCommittedOffset,
+    /// A bug: the group has members that run, and none of them gets the partition.
+    NoOwner,
+    /// A bug: a partition holds a transaction open for good. Its coordinator never ended it there, or the log forgot the
+    /// marker.
+    TransactionNotEnded,
+    /// A bug: the records of a transaction count otherwise than its program was told.
+    WrongOutcome,
     /// The history shows no single cause.
     Unexplained,
 }

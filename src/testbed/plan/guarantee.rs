@@ -145,6 +145,9 @@ guarantees! {
     AcknowledgedIsFinal: Group;
     /// A share group finishes the records of each partition in the order of their offsets. Kafka does not promise this.
     ProcessedInOrder: Group;
+    /// No broker, coordinator or client library does what Kafka never does, whatever the settings: of = "cluster". Writes are
+    /// confirmed when they are replicated, and a poll has the records at its position that it may see.
+    ProtocolKept: Cluster;
 }
 
 named!(Guarantee);

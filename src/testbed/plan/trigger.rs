@@ -131,6 +131,72 @@ pub enum EventName {
     TransactionDecided,
     /// A service has done the work of a call, and has not answered yet.
     Called,
+    /// A broker has recovered its logs, and listens.
+    Ready,
+    /// A log was read from the disk at a start, and had no partly written batch.
+    Recovered,
+    /// A log's records are on the disk.
+    Synced,
+    /// A leader recognised a retry, and has not answered it yet.
+    Deduplicated,
+    /// A leader refused a batch.
+    AppendRejected,
+    /// Retention or an operator moved the start of a log.
+    LogStartMoved,
+    /// Compaction rewrote a log.
+    Compacted,
+    /// A broker learnt that it follows a partition.
+    Follows,
+    /// A replica's high watermark moved.
+    HighWatermarkMoved,
+    /// A leader got the controller's answer to its change of the ISR.
+    IsrChangeAnswered,
+    /// The controller created a partition.
+    Created,
+    /// The controller found no replica that may lead a partition.
+    Leaderless,
+    /// The controller gave a partition other replicas.
+    Reassigned,
+    /// The controller deleted a topic.
+    TopicDeleted,
+    /// The controller registered a new process of a broker.
+    Registered,
+    /// A controller voted for a candidate.
+    Voted,
+    /// A node appended a batch to its metadata log.
+    MetadataAppended,
+    /// A broker applied metadata.
+    MetadataApplied,
+    /// A coordinator read a group from its log, or a leader the state of a share group.
+    GroupLoaded,
+    /// A coordinator added a member to its group.
+    MemberAdded,
+    /// A coordinator removed a member from its group.
+    MemberRemoved,
+    /// A coordinator began a rebalance.
+    RebalanceStarted,
+    /// A rebalance made a step: all members have joined, or a group of KIP-848 came closer to its assignment.
+    Rebalancing,
+    /// A coordinator accepted offsets, and has not answered yet.
+    OffsetsAccepted,
+    /// A coordinator refused offsets.
+    OffsetsRefused,
+    /// A coordinator deleted committed offsets.
+    OffsetsRemoved,
+    /// A transaction coordinator could not write a marker.
+    MarkerRefused,
+    /// A leader locked records for a member of a share group.
+    Acquired,
+    /// A leader ended the lock of a member of a share group.
+    Settled,
+    /// A member of a share group has the answer to its acknowledgement.
+    Acknowledged,
+    /// A member gave up partitions, or lost them.
+    Revoked,
+    /// A producer sent a batch again.
+    Retried,
+    /// A producer raised its own epoch.
+    EpochBumped,
 }
 
 named!(EventName);

@@ -40,6 +40,7 @@ fn is_in_file(plan: &Plan, finding: &Finding) -> bool {
             group.is_some_and(|group| group.members.len() > 1)
         }
         Guarantee::QuorumAgrees => plan.cluster.controllers.ids().count() > 1,
+        Guarantee::ProtocolKept => false,
         Guarantee::ClusterHeals => plan.cluster.brokers > 1,
         Guarantee::EffectAtMostOnce | Guarantee::EffectAtLeastOnce => {
             group.is_some_and(|group| group.app.effect != EffectKind::Append)

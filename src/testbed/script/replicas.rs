@@ -1,4 +1,5 @@
-//! Parses lines about replicas: of orders-0, with `M` after the verb of the metadata log, with `P` of orders-1.
+//! Parses lines about replicas: of orders-0, with `M` after the verb of the metadata log, with `P` of orders-1, with `O`
+//! and `T` of the topics of offsets and of transactions.
 //!
 //! ```text
 //! c makes b1,b2,b3            the controller: replicas, all in sync, led by the first in epoch 0
@@ -19,7 +20,9 @@
 //! b2 cuts 5..3
 //! b2 finds 0..2 0             what lies on its disk
 //! b2 boots
+//! b2 votes b1 3               for this candidate, in epoch 3
 //! b1 compacts 2
+//! b1 recognises 2             a retry of the batch at this offset
 //! b1 expires 3                retention deletes what is before this
 //! shop is-refused shop#1 NotEnoughReplicasException    (or another error; `orders-0@shop#1` names the partition)
 //! trial checks                the end, after everything has healed
@@ -27,8 +30,8 @@
 //! ```
 
 use retrial_history::{
-    BatchAt, ClusterEvent, ElectionKind, FinalEvent, LogChange, MachineEvent, NodeName,
-    PartitionChange, Phase, ReplicaChange, TrialEvent,
+    BatchAt, BrokerEvent, ClusterEvent, ElectionKind, FinalEvent, LogChange, MachineEvent,
+    NodeName, PartitionChange, Phase, ReplicaChange, TrialEvent,
 };
 use retrial_types::TopicPartition;
 
@@ -60,6 +63,8 @@ impl Script {
     pub(crate) fn replicate(&mut self, node: &str, verb: &str, words: &[&str]) -> bool {
         let (partition, words) = match words.split_first() {
             Some((&"M", rest)) => (TopicPartition::new("__cluster_metadata", 0), rest),
+            Some((&"O", rest)) => (TopicPartition::new("__consumer_offsets", 0), rest),
+            Some((&"T", rest)) => (TopicPartition::new("__transaction_state", 0), rest),
             Some((&"P", rest)) => (TopicPartition::new("orders", 1), rest),
             _ => (TopicPartition::new("orders", 0), words),
         };
@@ -118,6 +123,10 @@ impl Script {
             "finds-no-leader" => {
                 self.event(node, FinalEvent::Leaderless { partition: partition(words[0]) })
             }
+            "votes" => {
+                let epoch = words[1].parse().unwrap();
+                self.event(node, BrokerEvent::Voted { epoch, candidate: words[0].into() })
+            }
             "boots" => self.event(node, MachineEvent::Started { incarnation: 2 }),
             _ => return false,
         }
@@ -130,7 +139,7 @@ impl Script {
         } else if let Some(change) = change_of_log(verb, words) {
             self.event(node, change.of(of));
         } else if matches!(verb, "writes" | "copies") {
-            let is_taken = verb == "writes" && of.topic.as_str() == "orders";
+            let is_taken = verb == "writes" && of.topic.as_str() != "__cluster_metadata";
             for batch in batches(words) {
                 self.event(node, came(batch, is_taken).of(of.clone()));
             }
@@ -177,6 +186,7 @@ fn change_of_log(verb: &str, words: &[&str]) -> Option<LogChange> {
             let base = offset(words[0]);
             LogChange::Damaged { base, last: base, how: "flipped-bit".into() }
         }
+        "recognises" => LogChange::Deduplicated { base_offset: offset(words[0]), base_sequence: 0 },
         "compacts" => LogChange::Cleaned { upto: offset(words[0]) },
         "cuts" => {
             let (from, to) = words[0].split_once("..").unwrap();

@@ -27,8 +27,8 @@ use retrial_history::{
 use retrial_types::{Offset, Timestamp, TopicPartition};
 
 /// Returns the history that the lines describe. `orders` has two partitions; `shop` and `till` send. `billing` has the
-/// members `billing/1` and `billing/2` and appends its effects. A line of its own changes that: `upserts`, `produces` (to
-/// `refunds`), `reads-committed`, `keeps-a-minute` (`retention.ms`), `shares-an-instance-id`, `is-static`, `compacts-orders`, `is-a-program`, `hides-its-work`,
+/// members `billing/1` and `billing/2` and appends its effects. A line of its own changes that: `acks-1`, `upserts`, `produces` (to
+/// `refunds`), `reads-committed`, `keeps-a-minute` (`retention.ms`), `deletes-before-1` (an operator), `shares-an-instance-id`, `is-static`, `compacts-orders`, `is-a-program`, `hides-its-work`,
 /// `matches-once`, `is-a-share-group` (with two deliveries at most). On the
 /// compacted topic the number of a record is its key, those of `eraser` are tombstones, and these stay for a minute.
 pub fn history_of(text: &str) -> History {
@@ -76,7 +76,7 @@ fn setup(text: &str) -> Setup {
     let producer = ProducerSetup {
         topic: "orders".into(),
         idempotent: true,
-        acks: "all".into(),
+        acks: if says(text, "acks-1") { "1" } else { "all" }.into(),
         tombstones: false,
     };
     let eraser = ProducerSetup { tombstones: true, ..producer.clone() };
@@ -87,6 +87,7 @@ fn setup(text: &str) -> Setup {
         compacted: says(text, "compacts-orders"),
         tombstones_stay: Some(Duration::from_secs(60)),
         retention: says(text, "keeps-a-minute").then_some(Duration::from_secs(60)),
+        deleted_before: says(text, "deletes-before-1").then_some(Offset(1)),
     };
     let refunds = TopicSetup { partitions: 1, ..orders.clone() };
     let members: Vec<Arc<str>> = vec!["billing/1".into(), "billing/2".into()];
@@ -115,6 +116,7 @@ fn setup(text: &str) -> Setup {
         groups: [("billing".into(), billing)].into(),
         voters: vec!["b1".into(), "b2".into(), "b3".into()],
         min_insync_replicas: 1,
+        has_programs: says(text, "is-a-program") || says(text, "hides-its-work"),
         ..Setup::default()
     }
 }

@@ -1,12 +1,12 @@
 //! Matches events with the triggers of steps.
 
 use retrial_history::{
-    ClientEvent, ClusterEvent, Event, EventKind, GroupChange, History, LogChange, MachineEvent,
-    NodeName, Outcome, PartitionChange, Phase, ProgramEvent, ReplicaChange, TransactionChange,
-    TransactionResult, TrialEvent,
+    BrokerEvent, ClientEvent, ClusterEvent, Event, EventKind, GroupChange, History, LogChange,
+    MachineEvent, NodeName, Outcome, PartitionChange, Phase, ProgramEvent, ReplicaChange,
+    TransactionChange, TransactionResult, TrialEvent,
 };
 use retrial_plan::{EventName, RecordAt, Trigger};
-use retrial_types::{SortedMap, TopicPartition};
+use retrial_types::{SortedMap, TopicName, TopicPartition};
 
 /// A condition on events: it is true at the `count`-th match.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -63,6 +63,8 @@ pub struct Occurrence {
     pub at: u64,
     /// The machine that recorded it.
     pub node: NodeName,
+    /// The topic of an event that is about a partition.
+    pub topic: Option<TopicName>,
     of: String,
     count: u64,
 }
@@ -86,14 +88,20 @@ pub fn occurrences(history: &History) -> Vec<Occurrence> {
         let Some(name) = name_of(&event.kind) else { continue };
         let of = match &event.kind {
             EventKind::Partition { partition, .. } => partition.to_string(),
-            EventKind::Cluster(
-                ClusterEvent::BrokerFenced { broker } | ClusterEvent::BrokerUnfenced { broker },
-            ) => broker.to_string(),
+            EventKind::Cluster(decision) => subject_of(decision).to_owned(),
             _ => event.node.to_string(),
         };
         let count = counts.entry((name, of.clone())).or_default();
         *count += 1;
-        all.push(Occurrence { name, at: event.at, node: event.node.clone(), of, count: *count });
+        let topic = event.kind.partition().map(|partition| partition.topic.clone());
+        all.push(Occurrence {
+            name,
+            at: event.at,
+            node: event.node.clone(),
+            topic,
+            of,
+            count: *count,
+        });
     }
     all
 }
@@ -105,16 +113,66 @@ pub(crate) fn name_of(kind: &EventKind) -> Option<EventName> {
         EventKind::Log { partition, change } => name_of_log(partition, change),
         EventKind::Replica { partition, change } => name_of_replica(partition, change),
         EventKind::Partition { change, .. } => name_of_decision(change),
-        EventKind::Cluster(ClusterEvent::BrokerFenced { .. }) => Some(EventName::Fenced),
-        EventKind::Cluster(ClusterEvent::BrokerUnfenced { .. }) => Some(EventName::Unfenced),
-        EventKind::Group { change: GroupChange::Generation { .. }, .. } => {
-            Some(EventName::Rebalanced)
-        }
-        EventKind::Transaction { change: TransactionChange::Decided { .. }, .. } => {
-            Some(EventName::TransactionDecided)
-        }
+        EventKind::Broker(event) => name_of_broker(event),
+        EventKind::Cluster(decision) => Some(name_of_cluster(decision)),
+        EventKind::Group { change, .. } => name_of_group(change),
+        EventKind::Transaction { change, .. } => name_of_transaction(change),
         EventKind::Client(event) => name_of_client(event),
         EventKind::Program(event) => name_of_program(event),
+        _ => None,
+    }
+}
+
+fn name_of_broker(event: &BrokerEvent) -> Option<EventName> {
+    Some(match event {
+        BrokerEvent::Started => EventName::Ready,
+        BrokerEvent::Voted { .. } => EventName::Voted,
+        BrokerEvent::MetadataApplied { .. } => EventName::MetadataApplied,
+        BrokerEvent::StorageFailed { .. } => return None,
+    })
+}
+
+fn name_of_cluster(decision: &ClusterEvent) -> EventName {
+    match decision {
+        ClusterEvent::TopicDeleted { .. } => EventName::TopicDeleted,
+        ClusterEvent::BrokerRegistered { .. } => EventName::Registered,
+        ClusterEvent::BrokerFenced { .. } => EventName::Fenced,
+        ClusterEvent::BrokerUnfenced { .. } => EventName::Unfenced,
+    }
+}
+
+/// Returns the topic or the broker on which the controller has decided.
+fn subject_of(decision: &ClusterEvent) -> &str {
+    match decision {
+        ClusterEvent::TopicDeleted { topic } => topic,
+        ClusterEvent::BrokerRegistered { broker, .. }
+        | ClusterEvent::BrokerFenced { broker }
+        | ClusterEvent::BrokerUnfenced { broker } => broker,
+    }
+}
+
+fn name_of_group(change: &GroupChange) -> Option<EventName> {
+    use GroupChange::*;
+    Some(match change {
+        Loaded { .. } | ShareLoaded { .. } => EventName::GroupLoaded,
+        MemberJoined { .. } => EventName::MemberAdded,
+        MemberLeft { .. } => EventName::MemberRemoved,
+        RebalanceStarted { .. } => EventName::RebalanceStarted,
+        GenerationFormed { .. } | Reconciling { .. } => EventName::Rebalancing,
+        Generation { .. } => EventName::Rebalanced,
+        OffsetsCommitted { .. } | OffsetsPending { .. } => EventName::OffsetsAccepted,
+        CommitRejected { .. } => EventName::OffsetsRefused,
+        OffsetsRemoved { .. } => EventName::OffsetsRemoved,
+        Acquired { .. } => EventName::Acquired,
+        Settled { .. } => EventName::Settled,
+        TransactionEnded { .. } | ShareAdvanced { .. } => return None,
+    })
+}
+
+fn name_of_transaction(change: &TransactionChange) -> Option<EventName> {
+    match change {
+        TransactionChange::Decided { .. } => Some(EventName::TransactionDecided),
+        TransactionChange::MarkerRefused { .. } => Some(EventName::MarkerRefused),
         _ => None,
     }
 }
@@ -122,21 +180,34 @@ pub(crate) fn name_of(kind: &EventKind) -> Option<EventName> {
 fn name_of_log(partition: &TopicPartition, change: &LogChange) -> Option<EventName> {
     Some(match change {
         LogChange::Appended { .. } => EventName::Appended,
-        LogChange::Replicated { .. } if !is_metadata(partition) => EventName::Replicated,
+        LogChange::Replicated { .. } if is_metadata(partition) => EventName::MetadataAppended,
+        LogChange::Replicated { .. } => EventName::Replicated,
         LogChange::Recovered { cut_bytes: 1.., .. } | LogChange::Truncated { .. } => {
             EventName::Truncated
         }
-        _ => return None,
+        _ if is_metadata(partition) => return None,
+        LogChange::Recovered { .. } => EventName::Recovered,
+        LogChange::Flushed { .. } => EventName::Synced,
+        LogChange::Deduplicated { .. } => EventName::Deduplicated,
+        LogChange::AppendRejected { .. } => EventName::AppendRejected,
+        LogChange::StartMoved { .. } | LogChange::Restarted { .. } => EventName::LogStartMoved,
+        LogChange::Cleaned { .. } => EventName::Compacted,
+        LogChange::Found { .. } | LogChange::Damaged { .. } => return None,
     })
 }
 
 fn name_of_replica(partition: &TopicPartition, change: &ReplicaChange) -> Option<EventName> {
     Some(match change {
         ReplicaChange::Leads { .. } if is_metadata(partition) => EventName::ControllerElected,
+        _ if is_metadata(partition) => return None,
         ReplicaChange::Leads { .. } => EventName::Leads,
-        ReplicaChange::Diverged { .. } if !is_metadata(partition) => EventName::Diverged,
+        ReplicaChange::Follows { .. } => EventName::Follows,
+        ReplicaChange::HighWatermark { .. } => EventName::HighWatermarkMoved,
+        ReplicaChange::Diverged { .. } => EventName::Diverged,
         ReplicaChange::IsrChangeAsked { .. } => EventName::IsrChangeAsked,
-        _ => return None,
+        ReplicaChange::IsrChangeRefused | ReplicaChange::IsrConfirmed { .. } => {
+            EventName::IsrChangeAnswered
+        }
     })
 }
 
@@ -148,7 +219,10 @@ fn name_of_decision(change: &PartitionChange) -> Option<EventName> {
         }
         PartitionChange::IsrShrunk { .. } => EventName::IsrShrunk,
         PartitionChange::IsrGrown { .. } => EventName::IsrGrown,
-        _ => return None,
+        PartitionChange::Elected { leader: None, .. } => EventName::Leaderless,
+        PartitionChange::Elected { .. } => return None,
+        PartitionChange::Created { .. } => EventName::Created,
+        PartitionChange::ReplicasChanged { .. } => EventName::Reassigned,
     })
 }
 
@@ -161,7 +235,11 @@ fn name_of_client(event: &ClientEvent) -> Option<EventName> {
         ClientEvent::CommitEnded { outcome: Outcome::Ok, .. } => EventName::Committed,
         ClientEvent::CommitEnded { .. } => EventName::CommitFailed,
         ClientEvent::Error { .. } => EventName::Error,
-        _ => return None,
+        ClientEvent::Revoked { .. } | ClientEvent::Lost { .. } => EventName::Revoked,
+        ClientEvent::BatchRetried { .. } => EventName::Retried,
+        ClientEvent::EpochBumped { .. } => EventName::EpochBumped,
+        ClientEvent::Acknowledged { .. } => EventName::Acknowledged,
+        ClientEvent::WentSilent { .. } | ClientEvent::ReadsFrom { .. } => return None,
     })
 }
 
@@ -197,12 +275,8 @@ fn concerns(event: &Event, of: &str) -> bool {
         || match &event.kind {
             // Any broker may record the controller's decision: the event is not about the broker that does.
             EventKind::Partition { change, .. } => brokers_of(change).any(|broker| **broker == *of),
-            EventKind::Cluster(
-                ClusterEvent::BrokerFenced { broker } | ClusterEvent::BrokerUnfenced { broker },
-            ) => **broker == *of,
-            EventKind::Group { group, change: GroupChange::Generation { .. } } => {
-                is_on || **group == *of
-            }
+            EventKind::Cluster(decision) => subject_of(decision) == of,
+            EventKind::Group { group, .. } => is_on || **group == *of,
             EventKind::Program(ProgramEvent::Sent { topic, .. }) => is_on || **topic == *of,
             _ => is_on,
         }

@@ -2,7 +2,9 @@
 
 use retrial_coordinator::Request;
 
-use crate::{api::prelude::*, coordinators::shell::partition_of};
+use retrial_types::partition_of_key;
+
+use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 4 };
 
@@ -19,7 +21,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     // The client finds the group's coordinator next, which creates the topic if there is none.
     let partitions = services.config.config.offsets_topic_partitions;
     let partition = services.groups.index_of(&body.group_id);
-    let partition = partition.unwrap_or_else(|| partition_of(&body.group_id, partitions));
+    let partition = partition.unwrap_or_else(|| partition_of_key(&body.group_id, partitions));
     let id = body.transactional_id.clone();
     let caller = call.caller();
     let answer = services.transactions.ask(&id, |coordinator, now, token, effects| {

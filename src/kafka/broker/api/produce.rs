@@ -293,6 +293,7 @@ async fn await_replicas(
     let partitions: Vec<_> = replicating.iter().map(|one| Arc::clone(&one.partition)).collect();
     wait_on(&services.context, timeout, &partitions, || look(&mut replicating)).await;
     for one in replicating {
+        reached!("leader: answers that a write timed out before its replication");
         fail(one.place, ResponseError::RequestTimedOut);
     }
 }

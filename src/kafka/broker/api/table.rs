@@ -2,8 +2,11 @@
 //!
 //! A new API is a file in this folder and a row here.
 
+use std::sync::LazyLock;
+
 use Listener::{Clients, Controller, Nodes};
 use kafka_protocol::{messages::api_versions_response::ApiVersion, protocol::VersionRange};
+use retrial_types::Decisions;
 
 use super::{
     call::{Answer, Call},
@@ -167,6 +170,17 @@ const OF_SERVE: [(ApiKey, i16); 19] = [
     (ApiKey::AlterUserScramCredentials, 0),
 ];
 
+/// The APIs that a node serves in a trial, and that no trial calls. Each has its reason.
+const NOT_CALLED_IN_TRIALS: [ApiKey; 1] = [
+    // It is for a broker that never returns, and the heal starts every broker again.
+    ApiKey::UnregisterBroker,
+];
+
+/// The name under which a trial notes that an API was called, by key.
+static DECISIONS: LazyLock<SortedMap<i16, String>> = LazyLock::new(|| {
+    SERVED.iter().map(|api| (api.key as i16, format!("api: {:?}", api.key))).collect()
+});
+
 /// The keys of the APIs for share groups. A trial has them only if it has such a group.
 const OF_SHARE_GROUPS: [std::ops::RangeInclusive<i16>; 3] = [76..=79, 83..=87, 90..=92];
 
@@ -188,6 +202,9 @@ pub(crate) fn offered_by(node: &NodeConfig) -> Vec<ApiVersion> {
 
 impl Api {
     pub async fn handle(&self, services: &Services, call: &Call<'_>) -> Answer {
+        if Decisions::are_noted() {
+            Decisions::note(self.decision());
+        }
         let work = async {
             match self.handler {
                 Handler::AtOnce(handle) => handle(services, call),
@@ -198,6 +215,17 @@ impl Api {
             Some(meter) => meter.run(work).await,
             None => work.await,
         }
+    }
+
+    fn decision(&self) -> &'static str {
+        &DECISIONS[&(self.key as i16)]
+    }
+
+    /// Returns the decision that some drawn trial must reach, like `api: Fetch`; `None` if trials do without the API.
+    pub fn expected_decision(&self) -> Option<&'static str> {
+        let is_left_out =
+            OF_SERVE.contains(&(self.key, 0)) || NOT_CALLED_IN_TRIALS.contains(&self.key);
+        (!is_left_out).then(|| self.decision())
     }
 
     pub fn serves(&self, version: i16) -> bool {

@@ -82,5 +82,9 @@ fn replay_batch(
 fn read(partition: &Partition, from: Offset, max_bytes: usize) -> Option<(Bytes, Offset)> {
     let log = partition.log();
     let read = log.read(from, max_bytes, log.end_offset(), MinOneMessage::Yes).ok()?;
+    reached!(
+        !read.records.is_empty() && read.next_offset > log.high_watermark(),
+        "coordinator: loads records above the high watermark"
+    );
     (!read.records.is_empty()).then_some((read.records, read.next_offset))
 }

@@ -50,7 +50,7 @@ impl<K: Kind> Coordinators<K> {
     pub fn index_of(&self, key: &str) -> Option<i32> {
         let image = self.surroundings.context.metadata.applied_image();
         let count = i32::try_from(image.topic(K::TOPIC)?.partitions.len()).ok()?;
-        Some(partition_of(key, count))
+        Some(retrial_types::partition_of_key(key, count))
     }
 
     /// Reads something from the coordinator of `key`; `None` if it is on another broker.
@@ -183,29 +183,5 @@ impl<K: Kind> Subscriber for Coordinators<K> {
             self.apply_metadata(&metadata, &deleted).await;
             Ok(())
         })
-    }
-}
-
-/// Returns the partition that keeps the state of `key`: Java's `String.hashCode` without its sign, modulo the number of
-/// partitions (`GroupCoordinatorService.partitionFor`, `TransactionStateManager.partitionFor`).
-pub(crate) fn partition_of(key: &str, partitions: i32) -> i32 {
-    let hash = key
-        .encode_utf16()
-        .fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
-    // `Utils.abs` takes the least integer to 0.
-    hash.checked_abs().unwrap_or(0) % partitions.max(1)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn keys_lie_where_java_puts_them() {
-        // "abc".hashCode() = 96354 and "polygenelubricants".hashCode() = Integer.MIN_VALUE.
-        assert_eq!(partition_of("abc", 50), 4);
-        assert_eq!(partition_of("polygenelubricants", 50), 0);
-        // "console-consumer".hashCode() is negative.
-        assert!((0..50).contains(&partition_of("console-consumer", 50)));
     }
 }

@@ -453,6 +453,10 @@ fn aborted_in(
     let mut aborted = aborted.map_err(|_| ResponseError::KafkaStorageError)?;
     if !aborted.is_empty() {
         let end = end_of(records).map_err(|_| ResponseError::KafkaStorageError)?;
+        reached!(
+            !aborted.is_sorted_by_key(|it| it.first_offset >= end),
+            "fetch: ends between the starts of two nested aborted transactions"
+        );
         aborted.retain(|transaction| transaction.first_offset < end);
     }
     Ok(aborted)

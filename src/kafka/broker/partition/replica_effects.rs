@@ -326,6 +326,10 @@ impl Partition {
             return Err(ResponseError::UnknownTopicOrPartition);
         }
         let leader = state.replica.leader();
+        reached!(
+            state.term != written.term,
+            "leader: fails a waiting write because it no longer leads"
+        );
         match leader.filter(|_| state.term == written.term) {
             Some(leader) => Ok(leader.check_acks(&ReplicaLog(&state.log), written.required())),
             None => Err(ResponseError::NotLeaderOrFollower),

@@ -34,6 +34,12 @@ impl Deletion {
             if self.is_replica(image, &partition) {
                 continue;
             }
+            reached!(
+                image
+                    .topic(partition.id.topic.as_str())
+                    .is_some_and(|it| it.id != partition.topic_id),
+                "broker: learns at once that a topic was deleted and made again"
+            );
             let delay = partition.log().config().file_delete_delay;
             partition.retire();
             self.logs.partitions.remove(&partition.id);

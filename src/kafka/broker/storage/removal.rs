@@ -71,6 +71,7 @@ pub(crate) async fn set_stray_aside(
     })?;
     let Some(other) = found.filter(|found| *found != topic) else { return Ok(()) };
     tracing::warn!(broker = node.0, partition = %id, %other, "stray directory moved aside");
+    reached!("broker: sets the log of a topic aside that was made again");
     move_dir(context, &dir, &free_name(context, id, other, STRAY))?;
     sync_moves(context).await
 }

@@ -61,6 +61,7 @@ impl MarkerTask {
         let mut by_leader: SortedMap<BrokerId, Vec<TopicPartition>> = SortedMap::new();
         for id in &marker.of.partitions {
             let topic = image.topic(id.topic.as_str());
+            reached!(topic.is_none(), "markers: passes over a partition of a deleted topic");
             match topic.and_then(|topic| topic.partitions.get(&id.partition)) {
                 Some(partition) => by_leader.entry(partition.leader).or_default().push(id.clone()),
                 None => self.report(&marker, id, Ok(())),
@@ -81,6 +82,7 @@ impl MarkerTask {
             Ok(response) => errors(response),
             Err(error) => {
                 tracing::debug!(%error, "markers not sent");
+                reached!("markers: reports a request without an answer, to be sent again");
                 let report = |marker| self.report_all(marker, ResponseError::NetworkException);
                 return markers.iter().for_each(report);
             }

@@ -4,6 +4,7 @@
 //! call are retried until `default.api.timeout.ms`.
 
 use kafka_protocol::messages::{
+    alter_configs_request as replacing,
     alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},
     create_partitions_request::CreatePartitionsTopic,
     elect_leaders_request::TopicPartitions,
@@ -88,6 +89,31 @@ impl Admin {
             .with_resource_name(wire_name(topic).0)
             .with_configs(settings.collect());
         let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
+        self.call(Target::Controller, &request, |response| {
+            response.responses.iter().try_for_each(|one| check_code(one.error_code))
+        })
+        .await
+    }
+
+    /// Sets these settings of a topic; all others go back to their defaults.
+    ///
+    /// # Errors
+    /// As [`Admin::create_topics`].
+    pub async fn replace_topic_config(
+        &self,
+        topic: &TopicName,
+        settings: &SortedMap<String, String>,
+    ) -> Result<()> {
+        let settings = settings.iter().map(|(name, value)| {
+            replacing::AlterableConfig::default()
+                .with_name(text(name))
+                .with_value(Some(text(value)))
+        });
+        let resource = replacing::AlterConfigsResource::default()
+            .with_resource_type(TOPIC)
+            .with_resource_name(wire_name(topic).0)
+            .with_configs(settings.collect());
+        let request = AlterConfigsRequest::default().with_resources(vec![resource]);
         self.call(Target::Controller, &request, |response| {
             response.responses.iter().try_for_each(|one| check_code(one.error_code))
         })

@@ -15,13 +15,16 @@ use retrial_protocol::codecs::Request;
 use super::super::{
     error::{ClientError, Result},
     network::{
-        Answer, AutoCreate, Cluster, ClusterConfig, Failure, FailureCause, LazyTimer,
-        MissingTopics, NetworkConfig, NodeKey, Readiness, WantedTopics, decode, is_stale_metadata,
-        wire_name,
+        Answer, AutoCreate, Cluster, ClusterConfig, CoordinatorType, Failure, FailureCause,
+        LazyTimer, MissingTopics, NetworkConfig, NodeKey, Readiness, WantedTopics, decode,
+        find_coordinator, is_stale_metadata, read_coordinator, wire_name,
     },
     retry::Backoff,
 };
 use crate::{error::check_code, prelude::*};
+
+/// The first version of FindCoordinator that takes several keys. All brokers since 3.0 have it.
+const SEVERAL_KEYS: i16 = 4;
 
 /// The settings of an admin client; [`Default`] has Kafka's values.
 #[derive(Clone, Debug)]
@@ -257,6 +260,44 @@ impl Admin {
             }
         }
         Ok(found)
+    }
+
+    /// Sends any request to one broker, once, and returns its response as it is.
+    ///
+    /// # Errors
+    /// `Timeout`, `Disconnect`, or `Broker(UnsupportedVersion)`.
+    pub async fn ask<R: Request + Clone>(
+        &self,
+        broker: BrokerId,
+        request: &R,
+    ) -> Result<R::Response> {
+        self.attempt(Target::Broker(broker), request, self.deadline()).await
+    }
+
+    /// Sends the request to the coordinator of a group. Looks for the coordinator again before each retry.
+    pub(super) async fn call_coordinator<R: Request + Clone>(
+        &self,
+        group: &GroupId,
+        request: &R,
+        accept: impl Fn(R::Response) -> Result<()>,
+    ) -> Result<()> {
+        let find = find_coordinator(CoordinatorType::Group, &group.to_string(), SEVERAL_KEYS);
+        let deadline = self.deadline();
+        let mut attempts = 0;
+        loop {
+            let (coordinator, _) = self
+                .call(Target::Controller, &find, |found| read_coordinator(&found, SEVERAL_KEYS))
+                .await?;
+            match self
+                .attempt(Target::Broker(coordinator), request, deadline)
+                .await
+                .and_then(&accept)
+            {
+                Err(error) if error.is_retriable() => self.back_off(attempts, deadline).await?,
+                done => return done,
+            }
+            attempts += 1;
+        }
     }
 
     /// Returns the partition's leader, and waits until it has one.

@@ -8,11 +8,8 @@ use super::client::{Admin, Target};
 use crate::prelude::*;
 use crate::{
     error::{ClientError, Result, check_code},
-    network::{CoordinatorType, find_coordinator, read_coordinator, wire_name},
+    network::wire_name,
 };
-
-/// The first version of FindCoordinator that takes several keys. All brokers since 3.0 have it.
-const SEVERAL_KEYS: i16 = 4;
 
 impl Admin {
     /// Deletes the records of a partition before this offset; `None` deletes all that consumers can read. Returns the
@@ -50,16 +47,9 @@ impl Admin {
     /// # Errors
     /// `Broker(NonEmptyGroup)`, `Broker(GroupIdNotFound)`; otherwise as [`Admin::create_topics`].
     pub async fn delete_group(&self, group: &GroupId) -> Result<()> {
-        let id = group.to_string();
-        let request = find_coordinator(CoordinatorType::Group, &id, SEVERAL_KEYS);
-        let (coordinator, _) = self
-            .call(Target::Controller, &request, |response| {
-                read_coordinator(&response, SEVERAL_KEYS)
-            })
-            .await?;
-        let request = DeleteGroupsRequest::default()
-            .with_groups_names(vec![StrBytes::from_string(id).into()]);
-        self.call(Target::Broker(coordinator), &request, |response| {
+        let request =
+            DeleteGroupsRequest::default().with_groups_names(vec![text(&group.to_string()).into()]);
+        self.call_coordinator(group, &request, |response| {
             let answered = response.results.first().ok_or_else(|| missing("group"))?;
             check_code(answered.error_code)
         })

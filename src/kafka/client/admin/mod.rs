@@ -4,6 +4,7 @@
 mod changes;
 mod client;
 mod deletions;
+mod offsets;
 
 pub use changes::{ElectionType, PartitionResults};
 pub use client::{Admin, AdminConfig, NewTopic, OffsetSpec, TopicResults};

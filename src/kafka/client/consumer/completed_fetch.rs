@@ -162,6 +162,10 @@ impl CompletedFetch {
             && next.first_offset <= header.last_offset().0
         {
             self.aborting.insert(ProducerId(next.producer_id.0));
+            reached!(
+                self.aborting.len() > 1,
+                "consumer: skips two aborted transactions that overlap"
+            );
             self.aborted.pop_front();
         }
         if header.attributes.is_control() {

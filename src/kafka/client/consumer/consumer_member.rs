@@ -92,6 +92,7 @@ impl ConsumerMember {
             commits.forget_revocation();
             let partitions = cx.subscription.assignment();
             if !partitions.is_empty() {
+                reached!("consumer: gives up its partitions after it lost its member epoch");
                 return Ok(JoinStep::Tell(give_up(cx, true, partitions)));
             }
         }

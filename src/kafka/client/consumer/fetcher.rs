@@ -172,6 +172,10 @@ impl Fetcher {
     ) -> Result<Option<Vec<ConsumerRecord>>> {
         let partition = &fetch.partition;
         if cx.subscription.position(partition) != Some(fetch.next_offset()) {
+            reached!(
+                cx.subscription.position(partition).is_some(),
+                "consumer: drops a fetch from before its position moved"
+            );
             return Ok(None);
         }
         use ResponseError as E;
@@ -184,6 +188,7 @@ impl Fetcher {
             // A follower may lag behind, so the leader is asked before the position is reset.
             Some(E::OffsetOutOfRange) if self.read_replicas.forget(partition) => {}
             Some(E::OffsetOutOfRange) => {
+                reached!("consumer: finds its position out of range at the leader");
                 let offset = fetch.next_offset();
                 cx.events.emit(|| out_of_range(partition, offset));
                 let Some(strategy) = cx.default_reset() else {

@@ -358,6 +358,7 @@ impl Rebalance {
         let mut revoked = cx.subscription.assignment();
         revoked.retain(|partition| !partitions.contains(partition));
         if !revoked.is_empty() {
+            reached!("consumer: revokes partitions in a cooperative rebalance, and joins again");
             membership.request_rejoin("need to revoke partitions and re-join");
             // The next poll takes over the rest.
             self.phase = JoinPhase::Done(Ok(assignment));

@@ -125,6 +125,7 @@ fn complete(
         cx.subscription.complete_validation(partition);
         return Ok(true);
     }
+    reached!("consumer: finds that the new leader's log ends below its position");
     let Some(strategy) = cx.default_reset() else { return Ok(false) };
     if let Some(end) = end {
         cx.subscription.go_back(partition, end);

@@ -93,6 +93,7 @@ impl Batches {
                 let Some(batch) = self.accumulator.batch_mut(*id) else { return false };
                 let over = id.expires_at(timeout) <= now;
                 if over {
+                    reached!("producer: gives up a batch that is still in flight");
                     batch.maybe_appended = true;
                     expired.push(*id);
                 }
@@ -330,6 +331,8 @@ impl Batches {
         let compression = self.accumulator.compression;
         let limit = self.config.batch_size;
         let Some(mut whole) = self.accumulator.finish(id) else { return };
+        reached!("producer: splits a batch that is too large");
+        reached!(whole.transactional, "producer: splits a batch of a transaction");
         let halved = limit.min(whole.estimated_size() / 2);
         let parts = whole.split(compression, limit).and_then(|parts| match parts.len() {
             0 | 1 => whole.split(compression, halved),

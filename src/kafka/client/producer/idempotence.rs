@@ -277,6 +277,7 @@ impl Idempotence {
                 let unresolved = self.unresolved.get(partition).copied();
                 if unresolved.is_none() && (batch.sequence_reset || !is_next) {
                     // An earlier batch failed and is retried first; then this one is in order.
+                    reached!("producer: retries a batch that overtook a failed one");
                     return true;
                 }
                 if own_epoch && unresolved.is_none_or(|next| next == base) {
@@ -338,6 +339,7 @@ impl Idempotence {
             self.to_rewrite.clear();
             return None;
         }
+        reached!(own_epoch, "producer: begins a new epoch to close a gap in its sequence");
         let epoch = ProducerEpoch(current.epoch.0 + i16::from(own_epoch));
         let identity = ProducerIdAndEpoch { id: current.id, epoch };
         self.identity = Some(identity);

@@ -166,6 +166,10 @@ impl Core {
                 Some((response, sent))
             }
             Err(error) => {
+                reached!(
+                    !sent.is_empty(),
+                    "share consumer: loses its session with acknowledgements in flight"
+                );
                 session.reset();
                 session.pause_until = now + self.config.retry_backoff;
                 report(&self.events, sent, |_| Err(error.clone()));

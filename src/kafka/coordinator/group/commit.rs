@@ -49,6 +49,10 @@ impl GroupCoordinator {
     ) {
         let token = request.token;
         if let Err(error) = self.validate_commit(&request, producer) {
+            reached!(
+                producer.is_some(),
+                "groups: refuses a former member's offsets in a transaction"
+            );
             let change = GroupChange::CommitRejected {
                 client: self.committer(&request),
                 error: error.to_string().into(),
@@ -137,6 +141,7 @@ impl GroupCoordinator {
         }
         group.validate_member(&body.member_id, body.group_instance_id.as_ref())?;
         if generation != group.generation.0 {
+            reached!("groups: refuses a commit of another generation");
             return Err(ResponseError::IllegalGeneration);
         }
         // The member must send SyncGroup first, because it does not know its new assignment yet. In

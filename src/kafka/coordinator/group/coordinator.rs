@@ -83,6 +83,7 @@ impl GroupCoordinator {
     fn append_timed_out(&mut self, now: Now, append: AppendToken, effects: &mut Vec<Effect>) {
         let error = ResponseError::CoordinatorNotAvailable;
         let Some(pending) = self.writes.get_mut(append) else { return };
+        reached!("groups: gives up waiting for a write to be replicated");
         if pending.write.may_end_late() {
             let changed = pending.write.changed_groups();
             for Deferred { request, answer, .. } in std::mem::take(&mut pending.replies) {
@@ -265,6 +266,10 @@ impl Coordinator for GroupCoordinator {
     }
 
     fn replay_marker(&mut self, _: Now, producer: ProducerIdAndEpoch, result: TransactionResult) {
+        reached!(
+            result == TransactionResult::Abort,
+            "groups: loads the marker of an aborted transaction"
+        );
         self.offsets.end_transaction(producer.id, result);
     }
 
@@ -276,6 +281,7 @@ impl Coordinator for GroupCoordinator {
     fn resign(mut self, effects: &mut Vec<Effect>) {
         let error = ResponseError::NotCoordinator;
         let waiting: Vec<Deferred> = self.writes.drain().flat_map(|write| write.replies).collect();
+        reached!(!waiting.is_empty(), "groups: resigns while answers wait for a write");
         for Deferred { request, answer, .. } in waiting {
             let response = self.read(answer).failed(error);
             effects.push(Effect::Reply { request, response });

@@ -115,6 +115,7 @@ impl GroupCoordinator {
             let groups = self.offsets.groups_with(partition).into_iter();
             offsets.extend(groups.map(|group| (group, partition.clone())));
         }
+        reached!(!offsets.is_empty(), "groups: removes the offsets of a deleted topic");
         self.remove(now, Vec::new(), offsets, effects);
     }
 

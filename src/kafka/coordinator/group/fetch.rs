@@ -92,6 +92,7 @@ impl GroupCoordinator {
         visible: OffsetsVisible,
     ) -> OffsetFetchResponsePartitions {
         if visible == OffsetsVisible::Stable && self.offsets.is_pending(group, topic, number) {
+            reached!("groups: holds back an offset that an open transaction may change");
             let code = ResponseError::UnstableOffsetCommit.code();
             return partition(number, None).with_error_code(code);
         }

@@ -285,6 +285,7 @@ impl Turn<'_> {
         self.await_join(new.as_str(), request.token);
         match self.group.state {
             GroupState::Stable if self.group.protocol == self.group.select_protocol() => {
+                reached!("groups: takes a static member back without a rebalance");
                 let value = self.group.to_value(|member| member.assignment.clone());
                 let record = Record::group(&self.group.id, Some(&value));
                 self.append(Write::StaticRejoin(Box::new(rejoin)), vec![record]);
@@ -294,6 +295,7 @@ impl Turn<'_> {
             }
             // The leader may be about to assign partitions to the old id.
             GroupState::CompletingRebalance => {
+                reached!("groups: rebalances for a static member that returns during SyncGroup");
                 self.prepare_rebalance(format!("{new} came back during the assignment"));
             }
             GroupState::PreparingRebalance | GroupState::Empty => self.maybe_complete_join(),

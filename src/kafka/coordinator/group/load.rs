@@ -61,6 +61,7 @@ impl GroupCoordinator {
         for id in ids {
             let Some(mut turn) = self.turn(id.as_str(), now, effects) else { continue };
             let members: Vec<_> = turn.group.members.keys().cloned().collect();
+            reached!(!members.is_empty(), "groups: loads a classic group with members");
             for member in &members {
                 turn.renew_session(member.as_str());
             }

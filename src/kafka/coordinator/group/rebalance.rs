@@ -83,6 +83,7 @@ impl Turn<'_> {
             .map(|member| member.id.clone())
             .collect();
         for member in absent {
+            reached!("groups: removes a member that did not join again in time");
             self.remove_member(member.as_str(), RemovalReason::RebalanceTimeout);
         }
         if !self.group.elect_joined_leader() && !self.group.members.is_empty() {

@@ -117,6 +117,7 @@ impl Turn<'_> {
         if self.group.state != GroupState::CompletingRebalance
             || self.group.generation != generation
         {
+            reached!("groups: drops an assignment that a rebalance has overtaken");
             return;
         }
         if let Err(error) = result {

@@ -55,6 +55,10 @@ impl GroupCoordinator {
     ) {
         for (group, offsets) in self.offsets.end_transaction(producer.id, result) {
             let offsets = offsets.into_iter().map(OffsetReach::from).collect();
+            reached!(
+                result == TransactionResult::Abort,
+                "groups: drops the offsets of an aborted transaction"
+            );
             let producer_id = producer.id.0;
             let change = GroupChange::TransactionEnded { producer_id, result, offsets };
             effects.push(observe(&group, change));

@@ -202,6 +202,7 @@ impl ShareCoordinator {
     ) -> Result<Option<StateRecord>, Refusal> {
         let mut state = known.snapshot.state.clone();
         if change.leader_epoch != -1 && change.leader_epoch < state.leader_epoch {
+            reached!("share coordinator: refuses a write of a former leader");
             return Err(ResponseError::FencedLeaderEpoch.into());
         }
         if change.state_epoch != -1 && change.state_epoch < state.state_epoch {

@@ -118,6 +118,10 @@ impl SharePartition {
             events: Vec::new(),
         };
         for batch in combine(state.batches.iter(), state.start) {
+            reached!(
+                batch.first > partition.end(),
+                "share partition: loads a state with a gap of unfinished records"
+            );
             partition.extend_to(batch.first);
             let status =
                 if batch.state == AVAILABLE { Status::Available } else { Status::Finished };
@@ -284,6 +288,10 @@ impl SharePartition {
     fn unlock(&mut self, how: Settlement, is_over: impl Fn(&Lock) -> bool) {
         for index in 0..self.runs.len() {
             if let Some(lock) = self.runs[index].lock().filter(|lock| is_over(lock)).cloned() {
+                reached!(
+                    how == Settlement::LockExpired,
+                    "share partition: takes back records whose lock has expired"
+                );
                 self.store(index, self.state_after(index, how));
                 self.settle(index, &lock.holder, how);
             }
@@ -336,6 +344,7 @@ impl SharePartition {
                     self.settle(index, &lock.holder, how);
                 }
                 Status::Settling(lock, _, own) if own == token => {
+                    reached!("share partition: undoes an acknowledgement that was not stored");
                     self.runs[index].status = Status::Acquired(lock);
                 }
                 _ => {}

@@ -284,12 +284,21 @@ impl Coordinator for TransactionCoordinator {
         self.deadlines.set(Deadline::Timeouts, now.instant + self.config.abort_interval);
         self.deadlines.set(Deadline::Expiration, now.instant + self.config.expiration_interval);
         let ids: Vec<_> = self.transactions.keys().cloned().collect();
+        reached!(
+            self.transactions.values().any(Transaction::is_busy),
+            "transactions: loads a transaction that is decided and not complete"
+        );
+        reached!(
+            self.transactions.values().any(|it| it.metadata.is_ongoing()),
+            "transactions: loads an open transaction"
+        );
         for id in ids {
             self.resume(now, &id, effects);
         }
     }
 
     fn resign(self, effects: &mut Vec<Effect>) {
+        reached!(!self.writes.is_empty(), "transactions: resigns while a change is being written");
         for write in self.writes.into_values() {
             if let Write::Change(change) = write {
                 let answer = change.answer;

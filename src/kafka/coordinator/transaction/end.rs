@@ -59,6 +59,7 @@ impl TransactionCoordinator {
             has_ended_before_v2(transaction, producer, result)?
         };
         if is_over {
+            reached!("transactions: answers a repeated EndTxn with the known outcome");
             return Ok((None, transaction.metadata.producer));
         }
         let next = self.prepare(now, &transaction.metadata, result, version)?;
@@ -120,6 +121,10 @@ fn has_ended(
         return Err(ResponseError::InvalidProducerIdMapping);
     }
     let is_retry = was_replaced || i32::from(current.epoch.0) == i32::from(producer.epoch.0) + 1;
+    reached!(
+        is_retry && metadata.state.completed().is_some_and(|it| it != result),
+        "transactions: refuses a commit after its own abort"
+    );
     match metadata.state.completed() {
         Some(completed) if is_retry && completed == result => Ok(true),
         // The coordinator aborted the transaction before the commit came (KAFKA-20785).

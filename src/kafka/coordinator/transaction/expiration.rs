@@ -23,6 +23,7 @@ impl TransactionCoordinator {
             if transaction.is_busy() || !metadata.has_timed_out(now.timestamp()) {
                 continue;
             }
+            reached!("transactions: aborts a transaction that has timed out");
             let next = match self.policy.transaction_timeout_abort {
                 TransactionTimeoutAbort::NewEpoch => self.fence(now, metadata),
                 TransactionTimeoutAbort::SameEpoch => {

@@ -57,6 +57,7 @@ impl TransactionCoordinator {
             return Err(ResponseError::ProducerFenced);
         }
         if metadata.is_ongoing() {
+            reached!("transactions: aborts the open transaction of a replaced producer");
             return self.fence(now, metadata);
         }
         let expected = expected.map(|expected| expected.epoch);

@@ -83,6 +83,10 @@ impl TransactionCoordinator {
                     effects
                         .push(observe(id, TransactionChange::MarkerRefused { partition, error }));
                 }
+                reached!(
+                    result == Err(ResponseError::NotLeaderOrFollower),
+                    "transactions: sends a marker again that met a former leader"
+                );
                 if transaction.unsent.is_empty() {
                     self.deadlines.set(Deadline::Resume(id.clone()), now.instant + RETRY_BACKOFF);
                 }

@@ -79,6 +79,7 @@ impl TransactionMetadata {
             return Err(ResponseError::InvalidProducerIdMapping);
         }
         if producer.epoch != self.producer.epoch {
+            reached!("transactions: refuses a request of another producer epoch");
             return Err(ResponseError::ProducerFenced);
         }
         Ok(())

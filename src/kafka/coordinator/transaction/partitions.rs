@@ -105,6 +105,10 @@ impl TransactionCoordinator {
     ) -> Result<&SortedSet<TopicPartition>, ResponseError> {
         let metadata = &self.known(id)?.metadata;
         metadata.check_producer(producer)?;
+        reached!(
+            !metadata.is_ongoing(),
+            "transactions: is asked to verify a batch whose transaction has ended"
+        );
         match metadata.state.prepared() {
             Some(_) => Err(ResponseError::ConcurrentTransactions),
             None => Ok(&metadata.partitions),

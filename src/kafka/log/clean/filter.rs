@@ -34,6 +34,11 @@ impl Filter<'_> {
         let is_past = self.is_past_horizon(header);
         // The log must keep the producer's last sequence and epoch.
         let keep_empty = keep_offsets || self.has_last_record(header);
+        reached!(role == Role::Aborted, "cleaner: removes the records of an aborted transaction");
+        reached!(
+            role == Role::SpentMarker && is_past,
+            "cleaner: removes a marker after delete.retention.ms"
+        );
         match role {
             Role::NeededMarker => return Ok(FilteredBatch::AsItWas),
             Role::SpentMarker if header.record_count > 0 && !is_past => {
@@ -98,6 +103,10 @@ impl Filter<'_> {
             return true;
         }
         let Some(key) = &record.key else { return false };
+        reached!(
+            record.value.is_none() && self.is_past_horizon(header),
+            "cleaner: removes a tombstone after delete.retention.ms"
+        );
         !self.map.outdates(key, record.offset)
             && (record.value.is_some() || !self.is_past_horizon(header))
     }

@@ -70,6 +70,10 @@ impl Log {
             lag > 0 && i128::from(latest.0) > i128::from(now.0) - lag
         });
         let stable = self.slot_of(self.last_stable_offset().max(first_dirty));
+        reached!(
+            stable < self.slot_of(self.high_watermark),
+            "cleaner: stops before an open transaction"
+        );
         self.segments[young.unwrap_or(active).min(stable).max(first)].base
     }
 

@@ -144,6 +144,7 @@ pub(crate) async fn finish_interrupted(
         if !is_whole_swap(&swap_name(base, SUFFIXES[0]), &names) {
             continue;
         }
+        reached!("recovery: finishes the swap of a cleaned segment");
         let end = end_of_swap(disk, dir, base)?;
         for name in &names {
             let of_segment = SUFFIXES.iter().find_map(|suffix| offset_of(name, suffix));

@@ -233,6 +233,7 @@ impl Follower {
             Phase::AskingEarliest => {
                 self.phase = Phase::Fetching;
                 if offset > log.end_offset() {
+                    reached!("follower: starts again at its leader's log start");
                     effects.push(Effect::TruncateFullyAndStartAt(offset));
                 }
             }

@@ -47,6 +47,7 @@ pub(super) fn truncation_by_epoch_end(
     let known = epoch.and_then(|epoch| Some((epoch, log.end_offset_for_epoch(epoch)?)));
     match known {
         Some((epoch, (own_epoch, own_end))) if own_epoch != epoch => {
+            reached!("follower: truncates for an epoch that it never had");
             Truncated::Further(own_end.min(log.end_offset()))
         }
         Some((_, (_, own_end))) => {

@@ -112,6 +112,7 @@ impl Leader {
         match error {
             // The partition epoch was correct, but no controller made the change.
             ResponseError::OperationNotAttempted | ResponseError::IneligibleReplica => {
+                reached!("leader: withdraws an ISR change that the controller refused");
                 self.isr.withdraw();
                 effects.push(Effect::Observe(ReplicaChange::IsrChangeRefused));
             }

@@ -127,6 +127,7 @@ impl Leader {
         let alive = registered.filter(|broker| broker.standing != BrokerStanding::Fenced);
         let is_newer = alive.is_some_and(|broker| broker.epoch > broker_epoch);
         if broker_epoch != BrokerEpoch(-1) && is_newer {
+            reached!("leader: refuses a fetch of a follower's earlier process");
             // The fetch is from an earlier incarnation.
             return Err(ResponseError::NotLeaderOrFollower);
         }

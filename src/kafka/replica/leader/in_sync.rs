@@ -33,6 +33,10 @@ impl Leader {
             IsrJoinGate::HighWatermark => context.log.high_watermark(),
             IsrJoinGate::EpochStart => context.log.high_watermark().max(self.epoch_start),
         };
+        reached!(
+            (context.log.high_watermark()..gate).contains(&remote.log_end),
+            "leader: keeps a follower out of the ISR until the epoch's start"
+        );
         remote.log_end >= gate
     }
 

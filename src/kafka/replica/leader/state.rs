@@ -86,6 +86,10 @@ impl Leader {
         if metadata.leader_epoch > self.epoch {
             let end = context.log.end_offset();
             effects.push(Effect::BecomeLeader { epoch: metadata.leader_epoch });
+            reached!(
+                metadata.leader_epoch.0 > self.epoch.0 + 1,
+                "leader: leads on after epochs that it missed"
+            );
             let knows_all = match self.policy.missed_epochs {
                 MissedEpochs::Trusted => true,
                 MissedEpochs::Forgotten => metadata.leader_epoch.0 == self.epoch.0 + 1,

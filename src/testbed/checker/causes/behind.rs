@@ -12,13 +12,13 @@ use retrial_types::{Offset, TopicPartition};
 
 use super::{
     Reason,
-    lost::OFFSETS_TOPIC,
-    members::{dead_member, stale_commit},
+    members::{absent_static_member, dead_member, stale_commit},
     never::reset_past,
     tenures::withdrawal,
     transactions::why_outdated,
     words::{reason, shown},
 };
+use crate::loads::OFFSETS_TOPIC;
 use crate::{Evidence, damage::is_stopped_by_damage, index::Index, transactions::why_unreadable};
 
 /// More joins than the start of a group needs, with its members and its topics coming one by one.
@@ -55,6 +55,7 @@ pub(crate) fn why_behind(
         })
         .or_else(|| not_committed(index, group, partition))
         .or_else(|| joins_in_a_loop(index, group))
+        .or_else(|| absent_static_member(index, group))
         .unwrap_or_else(|| Cause::Unexplained.into())
 }
 

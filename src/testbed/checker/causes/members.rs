@@ -41,6 +41,19 @@ pub(super) fn dead_member(index: &Index<'_>, group: &str) -> Option<Reason> {
     Some(Reason::new(Cause::DeadMemberKept, [Evidence::new(died.id, says)]))
 }
 
+/// Checks whether a static member has stopped, and its session is not over at the end. It keeps its partitions for so long.
+pub(super) fn absent_static_member(index: &Index<'_>, group: &str) -> Option<Reason> {
+    let history = index.history;
+    let statics = history.setup.groups.get(group)?.instance_ids.keys();
+    let mut absent = statics.filter(|member| !index.is_running(member));
+    let (stop, _) = absent.find_map(|member| index.stops.get(member)?.last())?;
+    let stop = history.event(*stop);
+    let is_kept =
+        u128::from(history.events.last()?.at - stop.at) < history.setup.longest_session.as_nanos();
+    let says = format!("{} stopped, and stays a static member until its session ends", stop.node);
+    is_kept.then(|| Reason::new(Cause::DeadMemberKept, [Evidence::new(stop.id, says)]))
+}
+
 /// Checks whether the last commit undid that of another member, although its sender had not read the partition since.
 pub(super) fn stale_commit(
     index: &Index<'_>,

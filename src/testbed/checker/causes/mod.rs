@@ -11,6 +11,7 @@
 //! | records are doubled, or not in the order in which they were sent | `order` |
 //! | a share group did a record again, or never | `shares` |
 //! | replicas differ | `replicas`, which follows them event by event |
+//! | any of these, after a mistake of a broker or a client library | `mistakes`, whose cause replaces the others |
 //!
 //! The order of events decides. Of all that could have led to the breach, the first is the cause, because the rest followed
 //! from it. A member that is too slow loses its partition, then its commit is refused, and then its program dies of that
@@ -33,7 +34,9 @@ mod words;
 pub(crate) use again::{Again, Doing, Repetition, why_again};
 pub(crate) use behind::{why_behind, why_unsettled};
 pub(crate) use delays::Delays;
-pub(crate) use lost::{Loss, or_lost_metadata, why_commit_lost, why_lost, why_vanished, wiped};
+pub(crate) use lost::{
+    Loss, TRANSACTIONS_TOPIC, or_lost_metadata, why_commit_lost, why_lost, why_vanished, wiped,
+};
 pub(crate) use never::{Missed, why_begun_behind, why_committed, why_never};
 pub(crate) use order::{why_doubled, why_out_of_order};
 pub(crate) use reason::Reason;

@@ -5,6 +5,7 @@
 
 use retrial_history::{
     ClientEvent, Event, EventId, EventKind, GroupChange, Outcome, PositionReason, Settlement,
+    TrialEvent,
 };
 use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, TopicPartition};
@@ -169,10 +170,19 @@ impl<'i, 'a> Queue<'i, 'a> {
         let moved = new_load.filter(is_open_at).map(|load| (Cause::LockLost, load));
         let is_accepted = hold.end.is_some_and(|(_, how)| !how.gives_back());
         let stop = stop.filter(|(_, stop)| stop.id < next.acquired.id && !is_accepted);
-        match [stop, end, moved].into_iter().flatten().min_by_key(|(_, event)| event.id) {
+        let first = [stop, end, moved].into_iter().flatten().min_by_key(|(_, event)| event.id);
+        match first.or_else(|| Some((Cause::OffsetsReset, self.order_before(new_load?)?))) {
             Some((cause, event)) => self.reason(cause, [hold.acquired, event, next.acquired]),
             None => self.reason(Cause::Unexplained, [hold.acquired, next.acquired]),
         }
+    }
+
+    /// Returns the last step before a load in which an operator deleted or set the group's offsets.
+    fn order_before(&self, load: &Event) -> Option<&'a Event> {
+        let steps = &self.index.history.setup.groups.get(self.group)?.deleted_by;
+        self.index.history.events[..load.id.0 as usize].iter().rfind(|event| {
+            matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if steps.contains(step))
+        })
     }
 
     /// Returns why the group never did the record.

@@ -1,7 +1,8 @@
 //! Says why a transaction did not end as its program was told, and what its end did to a group.
 
 use retrial_history::{
-    DecisionReason, Event, EventId, Failure, NodeName, TransactionChange, TransactionResult,
+    ClientEvent, DecisionReason, Event, EventId, Failure, NodeName, TransactionChange,
+    TransactionResult,
 };
 use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, TopicPartition};
@@ -154,9 +155,31 @@ pub(super) fn why_without_effect(
     }
     let passed = passed?;
     let mut later = index.transactions.all.iter().filter(|other| other.begun > transaction.begun);
-    let in_transaction = later.any(|other| other.covers(partition, offset));
-    let cause = if in_transaction { Cause::NotRewound } else { Cause::OffsetsApart };
-    Some((cause, transaction.over.min(passed)))
+    let Some(covering) = later.find(|other| other.covers(partition, offset)) else {
+        return Some((Cause::OffsetsApart, transaction.over.min(passed)));
+    };
+    Some(match rewound_behind(index, (partition, offset), transaction, covering) {
+        Some(position) => (Cause::WrongCommittedOffset, position),
+        None => (Cause::NotRewound, transaction.over.min(passed)),
+    })
+}
+
+/// Returns the position that a member took from its coordinator between the two transactions, if it is behind the record.
+/// The program has done its part then.
+fn rewound_behind(
+    index: &Index<'_>,
+    (partition, offset): (&TopicPartition, Offset),
+    aborted: &Transaction<'_>,
+    covering: &Transaction<'_>,
+) -> Option<EventId> {
+    let group = index.group_of(covering.node)?;
+    let positions = index.positions.get(&(group, partition))?.iter();
+    let mut own = positions.filter(|it| it.node == *covering.node && it.id < covering.over);
+    let last = own.next_back().filter(|it| it.id > aborted.begun)?;
+    let is_behind = matches!(last.kind.client(), Some(ClientEvent::PositionSet { offset: at, why, .. })
+        if *at > offset && !why.is_reset());
+    let is_simulated = !index.history.setup.groups.get(group)?.program;
+    (is_behind && is_simulated).then_some(last.id)
 }
 
 /// Returns why Kafka refused a process as outdated: a coordinator ended its transaction, or another program got its

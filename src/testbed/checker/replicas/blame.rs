@@ -57,15 +57,25 @@ impl Partition<'_> {
         if let Some(excuse) = self.excuse {
             return Some((excuse, true));
         }
-        let impaired = self.impaired(machines);
-        let takeover = self.takeovers.last();
         let unclean = self.elections.values().rev().find(|(how, _)| *how == ElectionKind::Unclean);
         if let Some((_, event)) = unclean
             && !self.is_metadata()
         {
             return Some((Loss { cause: Cause::UncleanElection, event: *event }, true));
         }
-        let own = takeover.and_then(|takeover| takeover.loss);
+        self.loss_of_disks(machines)
+    }
+
+    /// Returns why a replica does not catch up. An unclean election makes logs differ, but keeps no follower from fetching.
+    fn why_behind(&self, machines: &Machines<'_>) -> Option<(Loss, bool)> {
+        let damage = self.damaged.map(|event| Loss { cause: Cause::DamagedLog, event });
+        let excuse = self.excuse.filter(|loss| loss.cause != Cause::UncleanElection);
+        excuse.or(damage).map(|loss| (loss, true)).or_else(|| self.loss_of_disks(machines))
+    }
+
+    fn loss_of_disks(&self, machines: &Machines<'_>) -> Option<(Loss, bool)> {
+        let impaired = self.impaired(machines);
+        let own = self.takeovers.last().and_then(|takeover| takeover.loss);
         let loss = own.or_else(|| impaired.first().copied())?;
         Some((loss, self.excuses(&impaired)))
     }
@@ -78,13 +88,16 @@ impl Partition<'_> {
     }
 
     pub(super) fn blame(&mut self, seen: Seen, machines: &Machines<'_>) -> Breach {
-        let Seen { invariant, what, offsets, mut why, divergence: _ } = seen;
+        let Seen { invariant, what, offsets, mut why, divergence } = seen;
         let loss = match invariant {
             // No fault permits these.
             Invariant::OneLeaderPerEpoch
             | Invariant::IsrByController
             | Invariant::ServesInEpoch
+            | Invariant::FollowersKeepCommitted
+            | Invariant::OneVotePerEpoch
             | Invariant::HighWatermarkRises => None,
+            Invariant::Heals if divergence.is_none() => self.why_behind(machines),
             Invariant::CommittedStays
             | Invariant::ReplicasAgree
             | Invariant::HighWatermarkWithinIsr
@@ -98,6 +111,7 @@ impl Partition<'_> {
                 let says = match loss.cause {
                     Cause::UncleanElection => "a replica that may lack records was elected",
                     Cause::LyingDisk => "a disk began to say it had synced when it had not",
+                    Cause::DamagedLog => "bytes of the log were damaged",
                     Cause::WipedDisk => "a disk was wiped",
                     _ => "power was lost",
                 };

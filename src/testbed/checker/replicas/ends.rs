@@ -5,7 +5,7 @@ use retrial_types::{Offset, SortedSet};
 
 use super::invariant::{Invariant, Seen};
 use super::log::{Placed, Shown};
-use super::partition::{Partition, Reported};
+use super::partition::{Partition, Reported, Truncation};
 use super::{blame::Machines, divergence::Divergence};
 use crate::Evidence;
 
@@ -98,6 +98,23 @@ impl<'a> Partition<'a> {
         why.push(Evidence::new(event.id, what.clone()));
         let offsets = Some((offset, last));
         Seen { offsets, ..Seen::new(Invariant::CommittedStays, what, why) }
+    }
+
+    /// Checks that the first record that a replica is about to truncate is not the committed one.
+    pub(super) fn keeps_committed(&mut self, cut: &Truncation<'_>) -> Option<Seen> {
+        self.examine(Invariant::FollowersKeepCommitted);
+        let own = self.replicas.get(&**cut.node)?.log.at(cut.to)?;
+        let shown = self.committed.at(cut.to).filter(|shown| shown.batch == own.batch)?;
+        let Truncation { node, from, to, event } = cut;
+        let what = format!("{node} truncates {} from {from} to {to}, which is committed", self.id);
+        let why = vec![
+            Evidence::new(
+                shown.event,
+                format!("{} showed {}@{to} as committed", shown.by, self.id),
+            ),
+            Evidence::new(*event, what.clone()),
+        ];
+        Some(Seen::new(Invariant::FollowersKeepCommitted, what, why))
     }
 
     pub(super) fn high_watermark(

@@ -29,11 +29,15 @@ pub enum Invariant {
     ServesInEpoch,
     /// After the heal every partition has a leader, its full ISR, and equal logs that are all committed.
     Heals,
+    /// A follower truncates no record that its leaders have shown as committed.
+    FollowersKeepCommitted,
+    /// A voter votes for one candidate in an epoch, unless its disk lost the vote.
+    OneVotePerEpoch,
 }
 
 impl Invariant {
     /// Every invariant, in the order of the variants.
-    pub const ALL: [Invariant; 8] = [
+    pub const ALL: [Invariant; 10] = [
         Invariant::OneLeaderPerEpoch,
         Invariant::CommittedStays,
         Invariant::ReplicasAgree,
@@ -42,6 +46,8 @@ impl Invariant {
         Invariant::IsrByController,
         Invariant::ServesInEpoch,
         Invariant::Heals,
+        Invariant::FollowersKeepCommitted,
+        Invariant::OneVotePerEpoch,
     ];
 
     /// Returns Jepsen's name, or Kafka's words, for a breach of the invariant.
@@ -55,6 +61,8 @@ impl Invariant {
             Invariant::IsrByController => "isr-of-its-own",
             Invariant::ServesInEpoch => "stale-leader",
             Invariant::Heals => "not-healed",
+            Invariant::FollowersKeepCommitted => "truncated-too-far",
+            Invariant::OneVotePerEpoch => "two-votes",
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Follows all partitions event by event.
 
 use retrial_history::{
-    BatchAt, ClusterEvent, Event, EventId, EventKind, FaultKind, History, LogChange, MachineEvent,
-    NodeName, PartitionChange, Phase, ReplicaChange, Setup, TrialEvent,
+    BatchAt, BrokerEvent, ClusterEvent, Event, EventId, EventKind, FaultKind, History, LogChange,
+    MachineEvent, NodeName, PartitionChange, Phase, ReplicaChange, Setup, TrialEvent,
 };
 use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
@@ -21,6 +21,8 @@ pub(crate) struct ReplicaModel<'a> {
     /// By topic and number.
     partitions: SortedMap<&'a str, SortedMap<i32, Partition<'a>>>,
     machines: Machines<'a>,
+    /// The last vote of each voter: its epoch, its candidate and its event.
+    votes: SortedMap<&'a str, (i32, &'a NodeName, EventId)>,
     breaches: Vec<Breach>,
     /// Unexplained breaches, by index, with the records that differ there.
     divergences: Vec<(usize, &'a TopicPartition, Divergence)>,
@@ -34,6 +36,7 @@ impl<'a> ReplicaModel<'a> {
             setup: &history.setup,
             partitions: SortedMap::new(),
             machines: SortedMap::new(),
+            votes: SortedMap::new(),
             breaches: Vec::new(),
             divergences: Vec::new(),
             checking: None,
@@ -111,6 +114,9 @@ impl<'a> ReplicaModel<'a> {
                 self.take_machine(event)
             }
             EventKind::Machine(MachineEvent::Fault { fault, .. }) => self.take_fault(event, *fault),
+            EventKind::Broker(BrokerEvent::Voted { epoch, candidate }) => {
+                self.take_vote(event, *epoch, candidate)
+            }
             EventKind::Trial(TrialEvent::Phase { phase: Phase::Check }) => {
                 self.checking = Some(event.id)
             }
@@ -136,12 +142,33 @@ impl<'a> ReplicaModel<'a> {
         }
     }
 
+    fn take_vote(&mut self, event: &'a Event, epoch: i32, candidate: &'a NodeName) {
+        let node = &event.node;
+        let before = self.votes.insert(node, (epoch, candidate, event.id));
+        let is_honest = self.machines.get(&**node).is_none_or(|machine| machine.lies.is_none());
+        let Some((_, other, first)) =
+            before.filter(|(then, other, _)| *then == epoch && *other != candidate && is_honest)
+        else {
+            return;
+        };
+        let what = format!("{node} votes for {other} and for {candidate} in epoch {epoch}");
+        let why = vec![
+            Evidence::new(first, format!("{node} votes for {other}")),
+            Evidence::new(event.id, format!("{node} votes for {candidate}")),
+        ];
+        let quorum = self.partitions.get(METADATA).and_then(|topic| topic.get(&0));
+        if let Some(id) = quorum.map(|quorum| quorum.id) {
+            self.judge(id, |_, _| vec![Seen::new(Invariant::OneVotePerEpoch, what, why)]);
+        }
+    }
+
     fn take_fault(&mut self, event: &'a Event, fault: FaultKind) {
         match fault {
             FaultKind::LyingDisk => {
                 self.machines.entry(&event.node).or_default().lies.get_or_insert(event.id);
             }
             FaultKind::WipedDisk => {
+                self.votes.remove(&*event.node);
                 for partition in self.partitions_mut() {
                     let Some(replica) = partition.replicas.get_mut(&*event.node) else { continue };
                     partition.wiped.insert(&event.node);
@@ -198,6 +225,9 @@ impl<'a> ReplicaModel<'a> {
             }
             LogChange::Truncated { from, to } => {
                 let cut = Truncation { event: event.id, node: &event.node, from: *from, to: *to };
+                self.judge(id, |partition, _| {
+                    partition.keeps_committed(&cut).into_iter().collect()
+                });
                 self.entry(id).cut(cut);
             }
             LogChange::Restarted { offset: at } => {
@@ -207,6 +237,7 @@ impl<'a> ReplicaModel<'a> {
                 replica.compared = *at;
                 replica.synced = *at;
             }
+            LogChange::Damaged { .. } => self.entry(id).damaged = Some(event.id),
             LogChange::Cleaned { upto } => {
                 let partition = self.entry(id);
                 partition.cleaned = partition.cleaned.max(*upto);
@@ -321,7 +352,8 @@ impl<'a> Partition<'a> {
         let led = self.leaders.values().any(|(node, _)| **node == event.node);
         let leads = self.replicas.get(&*event.node).and_then(|replica| replica.leads);
         self.append(&event.node, batch, event.id);
-        if !led {
+        // A single replica does not report its epochs.
+        if !led || self.reported.as_ref().is_some_and(|it| it.replicas.len() == 1) {
             return Vec::new();
         }
         self.examine(Invariant::ServesInEpoch);

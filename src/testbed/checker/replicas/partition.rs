@@ -101,6 +101,8 @@ pub(crate) struct Partition<'a> {
     pub truncations: Vec<Truncation<'a>>,
     /// Brokers whose disk was wiped.
     pub(super) wiped: SortedSet<&'a str>,
+    /// The last damage to the bytes of one of its logs.
+    pub(super) damaged: Option<EventId>,
     /// Batches from producers.
     pub(super) appends: Vec<Placed>,
     /// Number of checks of each invariant, in the order of `Invariant::ALL`.
@@ -127,6 +129,7 @@ impl<'a> Partition<'a> {
             takeovers: Vec::new(),
             truncations: Vec::new(),
             wiped: SortedSet::new(),
+            damaged: None,
             appends: Vec::new(),
             examined: [0; Invariant::ALL.len()],
             excuse: None,

@@ -425,6 +425,7 @@ const LOST: &str = "
     = skipped-after-error billing processed-at-least-once 0@0
 
     # records whose only disk was wiped are gone, although nobody can lead the partition any more
+    acks-1
     c makes b1
     shop acks 0..1
     b1 suffers wiped-disk
@@ -485,5 +486,5 @@ const LOST: &str = "
     log 0=till#0
     = holds billing committed-reads-stable
     * c deletes orders; c makes b1 =>
-    = unexplained billing committed-reads-stable 0@0 0@0
+    = wrong-records-polled billing committed-reads-stable 0@0 0@0
     ";

@@ -164,6 +164,7 @@ const ORDER: &str = "
     - shop#0.2 was sent
     - billing/1 got shop#0.2 after shop#1
     * 0=shop#1:red 1=shop#0.2:red => 0=shop#0:red 1=shop#1:red 2=shop#0.2:red
+    * hears-of 0=shop#1; shop acks 1=shop#0.2; billing/1 polls 0..1 => hears-of 1=shop#1; shop acks 2=shop#0.2
     = resent orders key-order 0@2
     * 0=shop#1:red 1=shop#0.2:red => 0=shop#0:red 1=shop#0.2:red 2=shop#1:red
     = holds orders key-order
@@ -242,6 +243,35 @@ const AGREEMENT: &str = "
     * log 0..4 => billing/1 tries-to-commit 7; log 0..4
     * committed 3 => committed 7
     = holds orders offsets-agree
+
+    # a broker that loads a group in an epoch that is over replaces no coordinator
+    shop acks 0..4
+    b2 leads O 2@0
+    b2 loads billing
+    b2 accepts billing/1 orders-0@3
+    b1 leads O 1@0
+    b1 loads billing
+    b2 accepts billing/1 orders-0@5
+    log 0..4
+    left committed 3
+    = lost-commit orders offsets-agree
+    * committed 3 => committed 5
+    = holds orders offsets-agree
+
+    # a broker that leads again after epochs that it has missed is the coordinator, although it loads nothing
+    shop acks 0..4
+    b1 leads O 0@0
+    b1 accepts billing/1 orders-0@3
+    b2 leads O 1@1
+    b2 loads billing
+    b1 leads O 3@1
+    b1 accepts billing/1 orders-0@5
+    billing/1 commits 5
+    log 0..4
+    left committed 5
+    = holds orders offsets-agree
+    * committed 5 => committed 3
+    = lost-commit orders offsets-agree
 
     # a commit that a replaced coordinator reports is older than those of its successor
     shop acks 0..4

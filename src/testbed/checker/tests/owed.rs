@@ -83,7 +83,7 @@ const STORIES: &str = "
     * billing/1 polls 0..1; billing/1 processes 0..1 => billing/1 polls 1; billing/1 processes 1
     = holds billing processed-at-least-once
     * wait 60000 => wait 1000
-    = unexplained eraser acked-records-survive 0@2
+    = removed-by-compaction eraser acked-records-survive 0@2
 
     # what was deleted before a group began is told beside the verdict
     c makes b1

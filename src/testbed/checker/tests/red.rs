@@ -19,6 +19,14 @@ fn every_guarantee_holds_in_a_sound_history_and_is_seen_broken() {
 }
 
 const STORIES: &str = "
+    # a write is confirmed when it is committed
+    c makes b1,b2,b3
+    b1 shows 1
+    shop acks 0
+    = holds cluster protocol-kept
+    * b1 shows 1 => b1 shows 0
+    = violated cluster protocol-kept
+
     # a group processes two records and commits them
     shop acks 0..1
     billing/1 joins 1 orders-0

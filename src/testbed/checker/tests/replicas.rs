@@ -61,11 +61,17 @@ const REPLICAS: &str = "
     b3 copies 2 1; b2 shows 3; b1 follows b2 1; b1 cuts 3..2; b1 copies 2 1; c grows b1,b2,b3
     b2 confirms b1,b2,b3 3; b1 shows 3; b3 shows 3; trial checks =>
 
+    # A follower keeps what is committed.
+    b2 cuts 2..1 => !followers-keep-committed Unexplained
+
+    # An unclean election is not the reason why a follower stays behind.
+    c shrinks b1; c elects b1 unclean; b1 leads 1@2; trial checks => !heals Unexplained
+
     # A leader without committed records has lost them.
-    b2 cuts 2..1; c elects b2; b2 leads 1@1 => !committed-stays TruncatedAfterElection
-    b2 cuts 2..1; b2 copies 1 0 =9; c elects b2; b2 leads 1@2 => !committed-stays TruncatedAfterElection
+    b2 recovers 1; c elects b2; b2 leads 1@1 => !committed-stays TruncatedAfterElection
+    b2 recovers 1; b2 copies 1 0 =9; c elects b2; b2 leads 1@2 => !committed-stays TruncatedAfterElection
     # The others have the records that were there before.
-    b1 cuts 2..1; b1 writes 1 0 =9
+    b1 recovers 1; b1 writes 1 0 =9
     b1 shows 2 => !committed-stays TruncatedAfterElection, !high-watermark-within-isr Unexplained
 
     # A leader that is told late need not have the records that later ones committed.
@@ -89,7 +95,7 @@ const REPLICAS: &str = "
     c elects b2; b2 leads 1@1 => committed-stays UnflushedPowerLoss
 
     # Records that it fetched, cut and fetched again are no difference.
-    b2 cuts 2..1; b2 copies 1 5; b2 shows 1; b2 cuts 2..1; b2 copies 1 0; b2 shows 2 =>
+    b2 recovers 1; b2 copies 1 5; b2 shows 1; b2 cuts 2..1; b2 copies 1 0; b2 shows 2 =>
 
     # The high watermark waits for the ISR. The leader may know one that no broker has reported.
     b1 writes 2 0; b2 copies 2 0; b1 shows 3 => !high-watermark-within-isr Unexplained
@@ -119,8 +125,8 @@ const REPLICAS: &str = "
     trial checks =>
     c elects nobody; trial checks => !heals Unexplained
     c shrinks b1,b2; trial checks => !heals Unexplained
-    b3 cuts 2..1; trial checks => !heals Unexplained
-    b3 cuts 2..1; b3 copies 1 0 =3; trial checks => !heals Unexplained
+    b3 recovers 1; trial checks => !heals Unexplained
+    b3 recovers 1; b3 copies 1 0 =3; trial checks => !heals Unexplained
     b1 writes 2 0; b2 copies 2 0; b3 copies 2 0; trial checks => !heals Unexplained
     b1 loses-power; b2 loses-power; b3 loses-power; c elects nobody; trial checks => heals UnflushedPowerLoss
 
@@ -140,6 +146,11 @@ const QUORUM: &str = "
     b1 leads M 3@0; b2 leads M 3@0 => !one-leader-per-epoch Unexplained
     b1 leads 3@0; b2 leads 4@0; b1 leads 3@0 =>
 
+    # A voter keeps its vote over a restart, unless its disk is wiped.
+    b1 leads M 1@0; b2 votes b1 2; b2 crashes; b2 votes b3 2 => !one-vote-per-epoch Unexplained
+    b1 leads M 1@0; b2 votes b1 2; b2 votes b1 2; b2 votes b3 3 =>
+    b1 leads M 1@0; b2 votes b1 2; b2 suffers wiped-disk; b2 votes b3 2 =>
+
     # Power losses excuse nothing in the quorum.
     b1 leads M 1@0; b1 writes M 0..2 1; b2 copies M 0..2 1; b1 syncs M 3; b2 syncs M 3; b1 shows M 3
     b2 loses-power; b1 loses-power; b2 recovers __cluster_metadata-0@1; b2 boots
@@ -155,7 +166,7 @@ const QUORUM: &str = "
     b1 shows M 1 => !high-watermark-within-isr Unexplained
     # Records that a majority has lost are not committed, although a leader once counted them so.
     b1 leads M 1@0; b1 writes M 0 1; b3 copies M 0 1; b1 syncs M 1; b3 syncs M 1; b1 shows M 1
-    b3 cuts M 1..0; b1 leads M 2@1; b1 shows M 1 => !high-watermark-within-isr Unexplained
+    b3 recovers __cluster_metadata-0@0; b1 leads M 2@1; b1 shows M 1 => !high-watermark-within-isr Unexplained
 
     # The synced part of a voter's log ends where the log was cut.
     b1 leads M 1@0; b1 writes M 0..2 1; b1 syncs M 3; b2 copies M 0..2 1; b2 syncs M 3; b1 shows M 3 =>
@@ -163,7 +174,7 @@ const QUORUM: &str = "
     b2 copies M 1..2 1; b1 shows M 3 => !high-watermark-within-isr Unexplained
     # Records that a leader once counted as committed need not be synced again.
     b1 leads M 1@0; b1 writes M 0..2 1; b1 syncs M 3; b2 copies M 0..2 1; b2 syncs M 3; b1 shows M 3
-    b2 cuts M 3..1; b2 copies M 1..2 1; b1 leads M 2@3; b1 shows M 3 =>
+    b2 recovers __cluster_metadata-0@1; b2 copies M 1..2 1; b1 leads M 2@3; b1 shows M 3 =>
     ";
 
 #[test]
@@ -177,7 +188,7 @@ fn a_follower_with_other_records_is_divergent_unless_they_are_compacted() {
 #[test]
 fn an_unclean_election_excuses_its_losses_and_their_consequences() {
     let lines = "
-        b2 cuts 2..1
+        b2 recovers 1
         c elects b2 unclean
         b2 leads 1@1
         b2 writes 1 1 =5
@@ -252,7 +263,7 @@ fn a_follower_that_sleeps_through_epochs_is_a_stale_one() {
 fn a_replica_that_came_back_with_more_is_compared_again() {
     let lines = "
         b1 crashes
-        b2 cuts 2..1
+        b2 recovers 1
         c elects b2
         b2 leads 1@1
         b2 writes 1 1 =5
@@ -285,6 +296,7 @@ const STORIES: &str = "
     b2 copies 0..1 1
     b3 copies 0..1 1
     b1 shows 2
+    acks-1
     shop acks 0..3
     b1 crashes
     c elects b2

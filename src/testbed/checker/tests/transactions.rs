@@ -195,7 +195,7 @@ const PRODUCERS: &str = "
     = holds orders no-hanging-transaction last-stable-offset-advances acked-records-survive
     It had stopped before.
     * c checks; shop acks 1 => c checks
-    = unexplained orders last-stable-offset-advances 0@0
+    = transaction-not-ended orders last-stable-offset-advances 0@0
 
     # a coordinator that ends the wrong transaction is named
     reads-committed

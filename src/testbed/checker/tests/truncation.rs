@@ -15,6 +15,9 @@ const STORIES: &str = "
     b2 follows b1 1
     b1 writes 0..3 1
     b2 copies 0..1 1
+    c shrinks b1
+    b1 shows 4
+    acks-1
     shop acks 0..3
     billing/1 joins 1 orders-0
     billing/1 starts 0 reset-to-earliest
@@ -26,6 +29,7 @@ const STORIES: &str = "
     c elects b2 unclean
     b2 leads 2@2
     b2 writes 2..5 2
+    b2 shows 6
     till acks 2=till#0 3=till#1 4=till#2 5=till#3
     billing/1 joins 2 orders-0
     billing/1 starts 4 committed
@@ -51,6 +55,7 @@ const STORIES: &str = "
     - the log holds orders-0@2..3
 
     # the log stays shorter, and the client does not notice it before it fetches
+    acks-1
     shop acks 0..3
     billing/1 joins 1 orders-0
     billing/1 starts 0 reset-to-earliest

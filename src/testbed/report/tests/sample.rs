@@ -97,6 +97,7 @@ pub(crate) fn trial(plan: Plan, lines: &str) -> Trial {
         world: 1,
         messages: 0,
         virtual_time: Duration::from_millis(9300),
+        decisions: Default::default(),
         end: TrialEnd::Finished,
         history,
     }

@@ -125,7 +125,9 @@ impl Steps<'_> {
             | Action::CancelReassignment { partition } => {
                 self.references.partition(partition, at.value("partition"), found);
             }
-            Action::ResetOffsets { group, .. } | Action::DeleteGroup { group } => {
+            Action::ResetOffsets { group, .. }
+            | Action::DeleteGroup { group }
+            | Action::DeleteOffsets { group } => {
                 self.references.check(group, at.value("group"), &[Subject::Group], found);
             }
             Action::DeleteRecords { partition, before } => {
@@ -270,20 +272,31 @@ fn reporters(event: EventName) -> &'static [Subject] {
     match event {
         Sent => &[Producer, Group, Member, Topic],
         Appended | Truncated | Elected | Leads | Replicated | Diverged | IsrChangeAsked
-        | IsrShrunk | IsrGrown => &[Partition, Topic, Broker],
-        ControllerElected => &[Broker, Controller],
-        Fenced | Unfenced => &[Broker],
+        | IsrShrunk | IsrGrown | Recovered | Synced | Deduplicated | AppendRejected
+        | LogStartMoved | Compacted | Follows | HighWatermarkMoved | IsrChangeAnswered => {
+            &[Partition, Topic, Broker]
+        }
+        Created | Leaderless | Reassigned => &[Partition, Topic],
+        TopicDeleted => &[Topic],
+        ControllerElected | Ready | Voted | MetadataAppended | MetadataApplied => {
+            &[Broker, Controller]
+        }
+        Fenced | Unfenced | Registered => &[Broker],
+        Retried | EpochBumped => &[Producer, Group, Member],
         Acked => &[Producer, Group, Member, Partition, Topic],
         Failed | Done => &[Producer],
         Polled | Committing | Committed | CommitFailed => &[Group, Member, Reader],
         Processing | Processed | Positioned => &[Group, Member, Reader, Partition, Topic],
-        Joined | Left => &[Group, Member],
-        Rebalanced => &[Group, Broker],
+        Joined | Left | Revoked | Acknowledged => &[Group, Member],
+        Rebalanced | GroupLoaded | MemberAdded | MemberRemoved | RebalanceStarted | Rebalancing
+        | OffsetsAccepted | OffsetsRefused | OffsetsRemoved | Acquired | Settled => {
+            &[Group, Broker]
+        }
         Started => &[Broker, Controller, Producer, Group, Member, Reader],
         Error | TransactionBegun | TransactionEnding | TransactionCommitted
         | TransactionAborted => &[Group, Member, Reader, Producer],
         OffsetsSent => &[Group, Member],
-        TransactionDecided => &[Broker],
+        TransactionDecided | MarkerRefused => &[Broker],
         Called => &[Service],
     }
 }
@@ -294,6 +307,8 @@ fn is_of_producers(event: EventName) -> bool {
     matches!(
         event,
         Sent | Acked
+            | Retried
+            | EpochBumped
             | OffsetsSent
             | TransactionBegun
             | TransactionEnding

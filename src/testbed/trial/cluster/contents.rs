@@ -12,8 +12,9 @@ const HEAD: usize = 61;
 /// Bits of a batch's attributes.
 const TRANSACTIONAL: u8 = 0x10;
 const CONTROL: u8 = 0x20;
-/// The place of a marker's type. All lengths before it take one byte.
-const MARKER_TYPE: usize = HEAD + 8;
+/// The place of a marker's type, from the end of its batch. The timestamp before it grows when compaction sets a time for its
+/// removal.
+const MARKER_TYPE: usize = 9;
 
 /// The files of a log's segments in order, with their sizes in bytes.
 pub(crate) type Segments = Vec<(String, u64)>;
@@ -120,16 +121,17 @@ fn place(batch: &[u8]) -> BatchAt {
     }
 }
 
-/// Returns `None` for a batch outside of transactions.
+/// Returns `None` for a batch outside of transactions, and for the empty one that compaction leaves of a marker.
 fn transactional(batch: &[u8]) -> Option<TransactionalBatch> {
     let attributes = batch[22];
     if attributes & TRANSACTIONAL == 0 {
         return None;
     }
-    let marker = match batch.get(MARKER_TYPE).filter(|_| attributes & CONTROL != 0) {
-        None => None,
-        Some(0) => Some(TransactionResult::Abort),
-        Some(_) => Some(TransactionResult::Commit),
+    let marker = match attributes & CONTROL {
+        0 => None,
+        _ if batch.len() == HEAD => return None,
+        _ if batch[batch.len() - MARKER_TYPE] == 0 => Some(TransactionResult::Abort),
+        _ => Some(TransactionResult::Commit),
     };
     let BatchAt { base, last, .. } = place(batch);
     Some(TransactionalBatch {
@@ -199,5 +201,7 @@ mod tests {
         assert_eq!(found(&batch(5, 1, b"a")), None);
         assert_eq!(found(&marker(TransactionResult::Commit)), Some((7, Some(Marker::Commit))));
         assert_eq!(found(&marker(TransactionResult::Abort)), Some((7, Some(Marker::Abort))));
+        // Compaction may leave only the header of a marker.
+        assert_eq!(found(&marker(TransactionResult::Abort)[..61]), None);
     }
 }

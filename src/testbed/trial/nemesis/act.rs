@@ -241,6 +241,8 @@ impl Nemesis {
             | Action::CancelReassignment { .. }
             | Action::ResetOffsets { .. }
             | Action::DeleteGroup { .. }
+            | Action::DeleteOffsets { .. }
+            | Action::Describe
             | Action::DeleteRecords { .. }
             | Action::Elect { .. }) => self.actors.order(order.clone()),
             Action::Note => {}

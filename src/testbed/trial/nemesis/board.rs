@@ -19,7 +19,7 @@ pub(super) struct Board {
     /// Steps that wait for a virtual time, counted from the trial's beginning.
     timed: Vec<(Duration, usize)>,
     /// One bit per [`EventName`] that a step waits for: every event is tested, so it must be quick.
-    wanted: u64,
+    wanted: u128,
     fired: Vec<bool>,
     /// Steps that were due while no machine had one of their roles, and the reason.
     missed: SortedMap<usize, String>,
@@ -34,7 +34,7 @@ struct Watching {
     after: Option<String>,
 }
 
-fn bit(name: EventName) -> u64 {
+fn bit(name: EventName) -> u128 {
     1 << (name as u32)
 }
 

@@ -6,7 +6,7 @@ use retrial_history::{
     GroupChange, History, NodeName, PartitionChange, ProgramEvent, ReplicaChange,
 };
 use retrial_plan::NodeRef;
-use retrial_types::TopicPartition;
+use retrial_types::{TopicPartition, partition_of_key};
 
 use crate::cluster::Placement;
 
@@ -120,13 +120,8 @@ fn transactions_of(client: &str, history: &History) -> Option<TopicPartition> {
         _ => false,
     });
     let partitions = i32::try_from(created.count()).ok()?;
-    // `String.hashCode` of Java.
-    let mut hash: i32 = 0;
-    for unit in id.encode_utf16() {
-        hash = hash.wrapping_mul(31).wrapping_add(i32::from(unit));
-    }
-    let partition = (hash & i32::MAX).checked_rem(partitions)?;
-    Some(TopicPartition::new(TRANSACTIONS_TOPIC, partition))
+    (partitions > 0)
+        .then(|| TopicPartition::new(TRANSACTIONS_TOPIC, partition_of_key(id, partitions)))
 }
 
 fn coordinator(group: &str, history: &History) -> Option<NodeName> {

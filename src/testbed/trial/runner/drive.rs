@@ -1,9 +1,8 @@
 //! Drives a trial through its phases: set up, load and faults, heal, drain, check.
 
-use std::{cell::LazyCell, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use retrial_checker::UnfiredStep;
-use retrial_config::GroupProtocol;
 use retrial_env::{Address, Instant};
 use retrial_history::{
     EventKind, FinalEvent, LogChange, NodeName, Phase, Recorder, TransactionalBatch, TrialEvent,
@@ -13,7 +12,7 @@ use retrial_sim::{Digest, Message, World};
 use retrial_types::{Offset, TopicPartition};
 use retrial_wire::Written;
 
-use super::{links::link_options, setup::broker_config};
+use super::{links::link_options, setup::longest_session};
 use crate::apache::{Apache, add_apache_kafka};
 use crate::cluster::{Machines, Placement, Status, add_brokers, bootstrap, contents, transactions};
 use crate::programs::{Folders, Watches, add_programs};
@@ -399,8 +398,11 @@ impl Drive {
     /// Returns the transactional batches of the partition, from the broker that has the most of its log.
     fn transactions_of(&self, partition: &TopicPartition) -> Vec<TransactionalBatch> {
         let disks = self.placement.brokers().map(|broker| self.world.disk(&broker));
-        let longest =
-            disks.max_by_key(|disk| contents(disk, partition).last().map(|batch| batch.last));
+        let longest = disks.max_by_key(|disk| {
+            let batches = contents(disk, partition);
+            // Each replica compacts its log by itself.
+            (batches.last().map(|batch| batch.last), batches.len())
+        });
         longest.map_or_else(Vec::new, |disk| transactions(&disk, partition))
     }
 
@@ -423,27 +425,15 @@ impl Drive {
 /// Returns how long a coordinator may not notice a dead member: the longest session of the plan's groups. A plan
 /// without faults has no dead members.
 fn notice_window(plan: &Plan, written: &Written) -> Duration {
-    use Action::{AlterConfig, CreateTopic, Note, Start, Stop};
+    use Action::{AlterConfig, CreateTopic, Describe, Note, Start, Stop};
     let is_harmless = plan.steps.iter().all(|step| {
         matches!(
             step.action,
-            Note | Start { .. } | Stop { .. } | CreateTopic { .. } | AlterConfig { .. }
+            Note | Describe | Start { .. } | Stop { .. } | CreateTopic { .. } | AlterConfig { .. }
         )
     });
     if is_harmless {
         return Duration::ZERO;
     }
-    let simulated = plan.groups.iter().filter(|(_, group)| !group.is_program());
-    let configs = simulated.filter_map(|(name, group)| group.client_configs(name).ok());
-    let deployed = plan.steps.iter().filter_map(|step| {
-        let Action::Deploy { node, config } = &step.action else { return None };
-        let (name, group) = plan.group_of(&node.to_string())?;
-        group.deployed_config(name, &node.to_string(), config).ok()
-    });
-    let of_brokers = LazyCell::new(|| broker_config(plan).consumer_groups.session_timeout);
-    let sessions = configs.flatten().chain(deployed).map(|config| match config.group_protocol {
-        GroupProtocol::Classic => config.session_timeout,
-        GroupProtocol::Consumer => *of_brokers,
-    });
-    sessions.max().unwrap_or_default().max(written.longest_session())
+    longest_session(plan).max(written.longest_session())
 }

@@ -6,6 +6,7 @@ use retrial_checker::{Broken, Judged, Trial, TrialEnd, judge_all};
 use retrial_history::{MachineEvent, Message, NodeName, Recorder};
 use retrial_plan::Plan;
 use retrial_sim::{Crash, Fork, World, WorldOptions};
+use retrial_types::Decisions;
 
 use super::drive::{Driven, drive};
 use super::{chaos::drawn, links::link_options, messages::named, setup::setup};
@@ -62,8 +63,9 @@ fn run_here(
     // A broker refuses a record from the future, so its clock must agree with that of ordinary processes.
     let began = plan.run.real_time.then(real_time::wall_time);
     let options = WorldOptions { link: link_options(plan), began, ..options };
-    let result =
-        World::run(seed, options, |world| drive(world, Arc::clone(plan), seed, recorder.clone()));
+    let (result, decisions) = Decisions::during(|| {
+        World::run(seed, options, |world| drive(world, Arc::clone(plan), seed, recorder.clone()))
+    });
     let (driven, crash) = match result {
         Ok(driven) => (driven, None),
         Err(crash) => (Driven::default(), Some(crash)),
@@ -88,6 +90,7 @@ fn run_here(
         virtual_time: Duration::from_nanos(history.events.last().map_or(0, |event| event.at)),
         end: end(driven.stuck.or(hangs), crash, broken),
         history,
+        decisions,
     };
     (trial, named(&driven.kept))
 }

@@ -4,13 +4,15 @@ use std::{sync::Arc, time::Duration};
 
 use indexmap::IndexMap;
 use retrial_config::{
-    BrokerConfig, CleanupPolicy, ConfigError, IsolationLevel, ProducerConfig, Settings,
-    ShareGroupConfig, Side, TopicConfig,
+    BrokerConfig, CleanupPolicy, ConfigError, GroupProtocol, IsolationLevel, ProducerConfig,
+    Settings, ShareGroupConfig, Side, TopicConfig,
 };
 use retrial_history::{GroupSetup, ProducerSetup, Setup, TopicSetup};
 use retrial_plan::{
-    Action, ClientLibrary, ConfigMap, EffectKind, GroupPlan, Plan, ReaderPlan, Step, Visible,
+    Action, ClientLibrary, ConfigMap, EffectKind, GroupPlan, Plan, ReaderPlan, SeekTo, Step,
+    Visible,
 };
+use retrial_types::Offset;
 
 pub(super) fn setup(plan: &Plan) -> Setup {
     let broker = broker_config(plan);
@@ -32,10 +34,30 @@ pub(super) fn setup(plan: &Plan) -> Setup {
         groups: groups.chain(readers).collect(),
         loses_packets: plan.network.loss > 0.0,
         apache_kafka: plan.run.apache_kafka.is_some(),
+        longest_session: longest_session(plan),
+        has_programs: plan.has_programs(),
         behaviours: plan.behaviour.changed().map(|(switch, _)| switch.key.into()).collect(),
         voters: plan.cluster.controllers.names().map(Into::into).collect(),
         min_insync_replicas: replicas(&defaults),
     }
+}
+
+/// Returns the longest session of a simulated member.
+pub(super) fn longest_session(plan: &Plan) -> Duration {
+    let simulated = plan.groups.iter().filter(|(_, group)| !group.is_program());
+    let configs = simulated.filter_map(|(name, group)| group.client_configs(name).ok());
+    let deployed = plan.steps.iter().filter_map(|step| {
+        let Action::Deploy { node, config } = &step.action else { return None };
+        let (name, group) = plan.group_of(&node.to_string())?;
+        group.deployed_config(name, &node.to_string(), config).ok()
+    });
+    let of_brokers =
+        std::cell::LazyCell::new(|| broker_config(plan).consumer_groups.session_timeout);
+    let sessions = configs.flatten().chain(deployed).map(|config| match config.group_protocol {
+        GroupProtocol::Classic => config.session_timeout,
+        GroupProtocol::Consumer => *of_brokers,
+    });
+    sessions.max().unwrap_or_default()
 }
 
 pub(super) fn broker_config(plan: &Plan) -> BrokerConfig {
@@ -66,6 +88,9 @@ fn of_topic(plan: &Plan, name: &str, defaults: &TopicConfig) -> TopicSetup {
         _ => false,
     });
     let is_fixed = config.retention_bytes.is_none() && !changes;
+    let limit = plan.run.limit.map(|limit| limit.0);
+    let outlasts_trial = config.retention_bytes.is_none()
+        && config.retention.is_none_or(|kept| limit.is_some_and(|limit| kept > limit));
     TopicSetup {
         partitions: topic.partitions,
         min_insync_replicas: replicas(&config),
@@ -73,7 +98,27 @@ fn of_topic(plan: &Plan, name: &str, defaults: &TopicConfig) -> TopicSetup {
         tombstones_stay: is_fixed
             .then(|| Duration::from_millis(config.delete_retention_ms.unsigned_abs())),
         retention: config.retention.filter(|_| is_fixed),
+        deleted_before: deleted_before(plan, name).filter(|_| outlasts_trial),
     }
+}
+
+/// Returns the highest offset of the steps that delete records of the topic, if each of them names one.
+fn deleted_before(plan: &Plan, name: &str) -> Option<Offset> {
+    let mut highest = None;
+    for step in &plan.steps {
+        match &step.action {
+            Action::DeleteRecords { partition, before } if partition.topic.as_str() == name => {
+                let SeekTo::Offset(offset) = before else { return None };
+                highest = highest.max(Some(Offset(*offset)));
+            }
+            Action::AlterConfig { topic, .. } | Action::DeleteTopic { topic } if topic == name => {
+                return None;
+            }
+            Action::Skew { .. } => return None,
+            _ => {}
+        }
+    }
+    highest
 }
 
 fn of_producer(topic: &str, config: &ProducerConfig) -> ProducerSetup {
@@ -93,10 +138,18 @@ fn of_members(plan: &GroupPlan) -> impl Iterator<Item = (Arc<str>, ProducerSetup
     })
 }
 
+/// True if the step takes away a group's offsets without a commit, which the history would show.
+fn deletes_offsets(step: &Step, name: &str, plan: &GroupPlan) -> bool {
+    match &step.action {
+        Action::DeleteGroup { group } | Action::DeleteOffsets { group } => group == name,
+        Action::ResetOffsets { group, .. } => group == name && plan.share.is_some(),
+        _ => false,
+    }
+}
+
 fn of_group(name: &str, plan: &GroupPlan, whole: &Plan, shares: ShareGroupConfig) -> GroupSetup {
     let steps = &whole.steps;
     let share = plan.share.clone().map(|own| shares.with(Some(&own.into_iter().collect())));
-    let deletion = Action::DeleteGroup { group: name.to_owned() };
     let configs = read(plan.client_configs(name));
     let instance_ids = plan.members.iter().zip(&configs).filter_map(|(member, config)| {
         Some((member.as_str().into(), config.group_instance_id.as_deref()?.into()))
@@ -108,7 +161,9 @@ fn of_group(name: &str, plan: &GroupPlan, whole: &Plan, shares: ShareGroupConfig
         program: plan.is_program(),
         shows_work: !plan.is_program() || plan.effect.is_some(),
         reader: false,
-        deleted_by: (0..steps.len()).filter(|step| steps[*step].action == deletion).collect(),
+        deleted_by: (0..steps.len())
+            .filter(|step| deletes_offsets(&steps[*step], name, plan))
+            .collect(),
         reconfigured_by: (0..steps.len())
             .filter(|step| reconfigures(&steps[*step], plan))
             .collect(),

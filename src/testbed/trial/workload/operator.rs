@@ -11,7 +11,7 @@ use retrial_env::{Address, Clock, Env, Instant};
 use retrial_plan::{self as plan, Action, Plan, SeekTo, Span};
 use retrial_types::{BrokerId, Offset, SortedMap, Timestamp, TopicPartition};
 
-use super::observe::ClientRecorder;
+use super::{describe, observe::ClientRecorder};
 
 /// Carries out one order, with a client of its own.
 pub(super) async fn carry_out(
@@ -22,9 +22,9 @@ pub(super) async fn carry_out(
     order: Action,
 ) {
     let done = match order {
-        Action::ResetOffsets { group, to } => {
-            reset_offsets(env, bootstrap, &group, &plan.topics_of(&plan.groups[&group]), to).await
-        }
+        Action::ResetOffsets { group, to } => reset_offsets(env, bootstrap, &group, plan, to).await,
+        Action::DeleteOffsets { group } => delete_offsets(env, bootstrap, &group, plan).await,
+        Action::Describe => return describe::start(env, bootstrap, plan),
         order => ask(&Admin::new(env, bootstrap, AdminConfig::default()), order).await,
     };
     if let Err(error) = done {
@@ -62,9 +62,12 @@ async fn ask(admin: &Admin, order: Action) -> Result<(), ClientError> {
             let counts = [(topic.as_str().into(), partitions as i32)].into();
             of_topics(admin.create_partitions(&counts).await?)
         }
-        Action::AlterConfig { topic, config } => {
+        Action::AlterConfig { topic, config, replace } => {
             let settings = config.into_iter().collect();
-            admin.alter_topic_config(&topic.as_str().into(), &settings).await
+            match replace {
+                true => admin.replace_topic_config(&topic.as_str().into(), &settings).await,
+                false => admin.alter_topic_config(&topic.as_str().into(), &settings).await,
+            }
         }
         Action::Reassign { partition, replicas } => {
             let ids = replicas.iter().filter_map(|name| id(name)).collect();
@@ -93,18 +96,16 @@ async fn ask(admin: &Admin, order: Action) -> Result<(), ClientError> {
 }
 
 /// Resets the offsets as `kafka-consumer-groups --reset-offsets` does: by a commit without membership. The coordinator
-/// refuses it while the group has members.
+/// refuses it while the group has members. A share group has an API for that.
 async fn reset_offsets(
     env: &Env,
     bootstrap: &[Address],
     group: &str,
-    topics: &[String],
+    plan: &Plan,
     to: SeekTo,
 ) -> Result<(), ClientError> {
     let admin = Admin::new(env, bootstrap, AdminConfig::default());
-    let all = admin.describe_topics().await?.into_iter().map(|described| described.partition);
-    let partitions: Vec<_> =
-        all.filter(|it| topics.iter().any(|topic| topic == it.topic.as_str())).collect();
+    let partitions = partitions_of(&admin, &plan.topics_of(&plan.groups[group])).await?;
     let mut consumer = Consumer::new(env, bootstrap, config("operator", Some(group)), None)?;
     let offsets = match to {
         SeekTo::Beginning => consumer.beginning_offsets(&partitions).await?,
@@ -114,8 +115,34 @@ async fn reset_offsets(
         }
         SeekTo::Time(time) => offsets_since(&mut consumer, &*env.clock, &partitions, time).await?,
     };
+    if plan.groups[group].share.is_some() {
+        return admin.alter_share_group_offsets(&group.into(), &offsets).await;
+    }
     consumer.assign(partitions).await?;
     consumer.commit_sync(Some(offsets)).await
+}
+
+async fn delete_offsets(
+    env: &Env,
+    bootstrap: &[Address],
+    group: &str,
+    plan: &Plan,
+) -> Result<(), ClientError> {
+    let admin = Admin::new(env, bootstrap, AdminConfig::default());
+    let topics = plan.topics_of(&plan.groups[group]);
+    if plan.groups[group].share.is_some() {
+        return admin.delete_share_group_offsets(&group.into(), &topics).await;
+    }
+    admin.delete_offsets(&group.into(), &partitions_of(&admin, &topics).await?).await
+}
+
+/// Returns the partitions that these topics have now.
+async fn partitions_of(
+    admin: &Admin,
+    topics: &[String],
+) -> Result<Vec<TopicPartition>, ClientError> {
+    let all = admin.describe_topics().await?.into_iter().map(|described| described.partition);
+    Ok(all.filter(|it| topics.iter().any(|topic| topic == it.topic.as_str())).collect())
 }
 
 /// Returns the offsets of the first records since a time of the trial, by their timestamps, or else the ends of the logs.

@@ -52,6 +52,8 @@ struct Account {
     groups: SortedMap<Arc<str>, GroupAccount>,
     /// When each broker last became leader of a partition of `__consumer_offsets`, as a count.
     led_since: SortedMap<NodeName, u64>,
+    /// The newest leader epoch of each partition of `__consumer_offsets`.
+    offsets_epochs: SortedMap<i32, i32>,
     healing: Healing,
     advance: Advance,
     /// When each real program last did something, in virtual time.
@@ -522,9 +524,15 @@ impl Account {
                 self.topics.entry(partition.topic.clone()).or_default().insert(partition.clone());
             }
             EventKind::Cluster(ClusterEvent::TopicDeleted { topic }) => self.delete(topic),
-            EventKind::Replica { partition, change: ReplicaChange::Leads { .. } }
+            EventKind::Replica { partition, change: ReplicaChange::Leads { epoch, .. } }
                 if partition.topic.as_str() == OFFSETS_TOPIC =>
             {
+                // A broker that is behind with the metadata leads in epochs that are over.
+                let newest = self.offsets_epochs.entry(partition.partition).or_insert(*epoch);
+                if *epoch < *newest {
+                    return;
+                }
+                *newest = *epoch;
                 let turn = self.led_since.values().max().map_or(1, |last| last + 1);
                 self.led_since.insert(node.clone(), turn);
             }

@@ -467,6 +467,7 @@ impl Transactions {
                 if reaction == Reaction::FindCoordinator {
                     self.queue.set_coordinator(pending.request.coordinator(), None);
                 }
+                reached!(pending.request.is_end(), "producer: sends EndTxn again");
                 self.queue.retry(pending, now + backoff);
             }
             Reaction::Abort(error) => self.must_abort(error),
@@ -481,6 +482,10 @@ impl Transactions {
     }
 
     fn must_abort(&mut self, error: ClientError) {
+        reached!(
+            self.state == TransactionState::Committing,
+            "producer: fails a commit that is under way, and must abort"
+        );
         if self.state != TransactionState::Aborting {
             self.enter(TransactionState::AbortableError, Some(error));
         }

@@ -42,6 +42,10 @@ impl ConsumerGroup {
                     let since = topic.and_then(|topic| member.has_since(topic, partition));
                     since.is_some_and(|since| by.epoch >= since)
                 });
+        reached!(
+            is_valid && by.epoch < known,
+            "consumer groups: accepts an older epoch for partitions still owned"
+        );
         if is_valid { Ok(()) } else { Err(member.stale()) }
     }
 

@@ -94,6 +94,7 @@ impl Draft<'_> {
         };
         if is_joining {
             check_released(&known, &id, instance)?;
+            reached!("consumer groups: gives a static member's partitions to its successor");
             return Ok(self.replace(&known, id));
         }
         self.check_instance(&known, &id, instance)?;
@@ -232,6 +233,7 @@ fn check_epoch(member: &Member, body: &ConsumerGroupHeartbeatRequest) -> Result<
         _ if said == member.assignment.previous_epoch
             && owns_only(body.topic_partitions.as_deref(), &member.assignment.assigned) =>
         {
+            reached!("consumer groups: accepts the previous epoch after a lost answer");
             return Ok(());
         }
         _ => "smaller",

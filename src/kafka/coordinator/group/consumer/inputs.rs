@@ -413,6 +413,10 @@ impl GroupCoordinator {
         let groups: Vec<Arc<ConsumerGroup>> = self.consumer_groups.values().cloned().collect();
         for group in groups {
             for member in group.members.values() {
+                reached!(
+                    member.assignment.progress != MemberState::Stable,
+                    "consumer groups: loads a member in the middle of a rebalance"
+                );
                 self.renew_member(now, &group.id, member.id.as_str());
                 self.watch_revocation(now, &group.id, Some(member), member.id.clone());
             }

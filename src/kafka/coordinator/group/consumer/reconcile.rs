@@ -92,6 +92,7 @@ impl Goal<'_> {
                     continue;
                 }
                 if (self.is_taken)(*topic, *partition) && !has(&now.revoking, topic, *partition) {
+                    reached!("consumer groups: holds back a partition that is not yet revoked");
                     progress = MemberState::Unreleased;
                 } else {
                     assigned.entry(*topic).or_default().insert(*partition, self.epoch);

@@ -1,0 +1,52 @@
+//! The campaigns that `cargo test` runs, each with its number of seeds. A seed is a drawn plan and its variations.
+
+use std::sync::LazyLock;
+
+use retrial_hunt::Summary;
+
+use crate::hunt::{judge, sweep};
+
+macro_rules! campaigns {
+    ($($test:ident: $campaign:literal $seeds:literal;)+) => {
+        /// Each campaign runs once, for its own test and for that of the decisions.
+        pub static SWEEPS: [(&str, LazyLock<Summary>); [$($campaign),+].len()] =
+            [$(($campaign, LazyLock::new(|| sweep($campaign, $seeds)))),+];
+
+        $(#[test]
+        fn $test() {
+            let (_, summary) = SWEEPS.iter().find(|(name, _)| *name == $campaign).unwrap();
+            judge($campaign, summary, $seeds);
+        })+
+    };
+}
+
+campaigns! {
+    safe_settings_keep_their_promises: "delivery" 250;
+    acknowledged_records_outlive_the_machines_that_took_them: "replication" 100;
+    acknowledged_records_outlive_a_disk_that_is_lost: "replication-isr-request" 40;
+    a_cluster_heals_after_unclean_elections: "replication-unclean" 30;
+    acknowledged_records_outlive_one_loss_of_power: "disks" 50;
+    synced_records_outlive_the_power_of_all: "disks-all" 40;
+    replicas_agree_after_all_machines_lose_power: "disks-beyond" 40;
+    synced_records_outlive_followers_that_lose_power_while_they_cut_their_logs: "disks-truncated" 40;
+    committed_metadata_outlives_the_controllers_that_wrote_it: "quorum" 50;
+    nodes_catch_up_from_snapshots: "quorum-snapshots" 15;
+    one_send_is_one_record_in_the_order_of_sends: "producers" 50;
+    a_new_partition_keeps_the_order_of_sends: "new-partitions" 40;
+    transactions_are_whole_and_pipelines_exactly_once: "transactions" 50;
+    overlapping_transactions_stay_whole_in_small_compacted_logs: "transactions-crowded" 30;
+    clients_keep_their_guarantees_while_topics_change: "upkeep" 60;
+    topics_change_while_brokers_are_down: "upkeep-crashes" 40;
+    groups_keep_their_promises_while_members_come_and_go: "groups" 70;
+    share_groups_keep_the_promises_of_a_queue: "queues" 30;
+    records_stay_in_a_storm: "storm-replication" 30;
+    producers_tell_the_truth_in_a_storm: "storm-producers" 30;
+    cleanup_removes_only_what_it_may_in_a_storm: "storm-cleanup" 30;
+    transactions_stay_whole_in_a_storm: "storm-transactions" 30;
+    replaced_producers_do_no_harm_in_a_storm: "storm-zombies" 30;
+    pipelines_stay_exactly_once_in_a_storm: "storm-pipelines" 30;
+    groups_process_every_record_in_a_storm: "storm-groups" 30;
+    classic_groups_process_every_record_in_a_storm: "storm-classic-groups" 30;
+    share_groups_process_every_record_in_a_storm: "storm-queues" 30;
+    metadata_stays_in_a_storm: "storm-quorum" 30;
+}

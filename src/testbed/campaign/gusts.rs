@@ -1,0 +1,370 @@
+//! Draws a storm: many short faults, one after the other, so that a cluster is always in the middle of a change.
+//!
+//! Faults at random times overlap, and then the cluster mostly stands still. Here each gust is nearly over when the next one
+//! begins, and all timeouts are short. So one trial has a dozen changes of leaders and coordinators under load. Half of the
+//! gusts wait for an event of their machine.
+
+use std::ops::RangeInclusive;
+
+use proptest::{prelude::*, test_runner::TestRng};
+use retrial_plan::{Action, EventName, Link, Links, NodeRef, Plan, Span, Step, Trigger};
+
+/// A pattern of faults.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Gust {
+    /// A broker fails, and starts again soon.
+    Failure,
+    /// A broker shuts down in order, and starts again soon.
+    Restart,
+    /// A broker reaches no other broker, but its clients reach it. It may fail before the links are back.
+    Lonely,
+    /// The same, and it reaches no controller either, so that it is deposed without knowing it.
+    Deposed,
+    /// The links between a broker and the others are slow.
+    Lagging,
+    /// A broker gets the metadata late, while another one shuts down.
+    Uninformed,
+    /// The markers of a transaction arrive when their coordinator has sent them again.
+    LateMarker,
+    /// A coordinator's answer to a leader is slow, and the producer's next process aborts the transaction meanwhile.
+    OvertakenVerification,
+    /// One member is slow to end a rebalance, while another one crashes and is back at once.
+    CrashInSlowRebalance,
+    /// The links of a client are slow.
+    SlowClient,
+    /// Requests of a client to a broker arrive when the client has given them up.
+    LateRequests,
+    /// A broker's answers to a client are lost with their connection.
+    LostAnswers,
+    /// A client reaches no broker.
+    ClientCutOff,
+    /// A client stands still.
+    ClientPause,
+    /// A client crashes, and starts again.
+    ClientCrash,
+    /// A controller loses its power, and is back at once.
+    VoterFailure,
+    /// The active controller reaches no other voter, but the brokers reach it.
+    LonelyController,
+    /// The link between two voters loses everything.
+    VotersApart,
+}
+
+/// The gusts that strike brokers.
+pub(super) const OF_BROKERS: &[Gust] = {
+    use Gust::*;
+    &[Failure, Failure, Restart, Restart, Lonely, Lonely, Deposed, Lagging, Uninformed]
+};
+
+/// The events of brokers at which a gust may begin, in any plan.
+pub(super) const OF_REPLICAS: &[EventName] = {
+    use EventName::*;
+    &[Appended, Appended, Replicated, Leads, HighWatermarkMoved, IsrChangeAsked, Truncated]
+};
+
+/// The kinds of a storm's faults, and its time.
+pub(super) struct Storm {
+    /// Each gust is one of these.
+    pub gusts: Vec<Gust>,
+    /// The events of a broker for which a gust may wait.
+    pub events: Vec<EventName>,
+    /// The milliseconds in which gusts begin.
+    pub during: RangeInclusive<u64>,
+    /// The clients that gusts may strike.
+    pub clients: Vec<String>,
+    /// False if no packet may arrive after its sender has given it up. Transactions of version 1 do not survive that.
+    pub has_late_packets: bool,
+    /// False if the plan has crashes of its own.
+    pub may_lose_power: bool,
+}
+
+/// The state while the steps of a storm are drawn.
+struct Drawing<'a> {
+    storm: &'a Storm,
+    rng: &'a mut TestRng,
+    brokers: Vec<String>,
+    voters: Vec<String>,
+    /// The one broker that loses its power. Then none crashes: see the fault model of the campaign `replication`.
+    weak: Option<String>,
+    steps: Vec<Step>,
+    /// The trigger of the next step.
+    next: Trigger,
+}
+
+impl Storm {
+    /// Adds its steps to the plan.
+    pub(super) fn add_to(&self, plan: &mut Plan, rng: &mut TestRng) {
+        let brokers: Vec<String> = (1..=plan.cluster.brokers).map(|id| format!("b{id}")).collect();
+        let mut drawing = Drawing {
+            storm: self,
+            weak: (self.may_lose_power && rng.random_bool(0.3)).then(|| one_of(&brokers, rng)),
+            rng,
+            brokers,
+            voters: plan.cluster.controllers.names().collect(),
+            steps: Vec::new(),
+            next: Trigger::At(Span::default()),
+        };
+        // A storm that lacks some kinds has more of the others.
+        let mut gusts = self.gusts.clone();
+        let kept = one_of(&gusts, drawing.rng);
+        let share = one_of(&[0.4, 0.7, 1.0], drawing.rng);
+        gusts.retain(|gust| *gust == kept || drawing.rng.random_bool(share));
+        let mut at = *self.during.start();
+        while self.during.contains(&at) {
+            drawing.next = Trigger::At(Span::from_millis(at));
+            let gust = one_of(&gusts, drawing.rng);
+            let lasts = drawing.gust(gust);
+            at += drawing.rng.random_range(lasts / 3..=lasts + 500);
+        }
+        plan.steps.extend(drawing.steps);
+    }
+}
+
+/// Draws one of the values.
+pub(super) fn one_of<T: Clone>(values: &[T], rng: &mut TestRng) -> T {
+    values[rng.random_range(0..values.len())].clone()
+}
+
+fn named(name: &str) -> NodeRef {
+    NodeRef::Name(name.to_owned())
+}
+
+fn lasting(millis: u64) -> Option<Span> {
+    Some(Span::from_millis(millis))
+}
+
+fn between(one: &NodeRef, others: &[String], both_ways: bool) -> Links {
+    let others = others.iter().map(|name| named(name)).filter(|other| other != one);
+    Links::Some(others.map(|to| Link { from: one.clone(), to, both_ways }).collect())
+}
+
+impl Drawing<'_> {
+    /// Adds the steps of a gust, and returns the milliseconds that it takes.
+    fn gust(&mut self, gust: Gust) -> u64 {
+        let broker = one_of(&self.brokers, self.rng);
+        match gust {
+            Gust::Failure => {
+                let broker = self.weak.clone().unwrap_or(broker);
+                self.maybe_at_event(&broker);
+                self.fail(&broker)
+            }
+            Gust::Restart => {
+                self.maybe_at_event(&broker);
+                self.away(Action::Stop { node: named(&broker) }, &broker)
+            }
+            Gust::Lonely => self.isolate(&broker, self.brokers.clone(), 20..=2_000),
+            Gust::Deposed => {
+                self.isolate(&broker, [&self.brokers[..], &self.voters].concat(), 900..=2_200)
+            }
+            Gust::Lagging => {
+                let links = between(&named(&broker), &self.brokers, true);
+                let by = Span::from_millis(self.rng.random_range(30..=300));
+                self.step(Action::Delay { links, by, lasts: lasting(2_500) });
+                300
+            }
+            Gust::Uninformed => {
+                let links = between(&named(&broker), &self.voters, true);
+                let late = self.rng.random_range(100..=700);
+                self.step(Action::Hold { links, lasts: lasting(late) });
+                self.gust(Gust::Restart)
+            }
+            Gust::LateMarker if self.storm.has_late_packets => self.late_marker(),
+            Gust::LateMarker | Gust::OvertakenVerification => self.overtaken_verification(),
+            Gust::CrashInSlowRebalance => self.crash_in_slow_rebalance(),
+            Gust::SlowClient
+            | Gust::LateRequests
+            | Gust::LostAnswers
+            | Gust::ClientCutOff
+            | Gust::ClientPause
+            | Gust::ClientCrash => self.of_client(gust, &broker),
+            Gust::VoterFailure | Gust::LonelyController | Gust::VotersApart => self.of_voter(gust),
+        }
+    }
+
+    fn late_marker(&mut self) -> u64 {
+        let producer = one_of(&self.storm.clients, self.rng);
+        self.at_event(EventName::TransactionEnding, &producer);
+        self.step(Action::Note);
+        self.next_event(EventName::TransactionDecided, None);
+        self.delay_briefly(&NodeRef::Coordinator(producer), 600);
+        400
+    }
+
+    fn overtaken_verification(&mut self) -> u64 {
+        let producer = one_of(&self.storm.clients, self.rng);
+        self.at_event(EventName::TransactionBegun, &producer);
+        self.step(Action::Note);
+        let asked = self.rng.random_range(10..=25);
+        self.wait(asked);
+        let links = between(&NodeRef::Coordinator(producer.clone()), &self.brokers, false);
+        self.step(Action::Delay { links, by: Span::from_millis(700), lasts: lasting(15) });
+        self.wait(15);
+        self.step(Action::Crash { node: named(&producer) });
+        self.step(Action::Restart { node: named(&producer) });
+        500
+    }
+
+    fn crash_in_slow_rebalance(&mut self) -> u64 {
+        let slow = named(&one_of(&self.storm.clients, self.rng));
+        let node = named(&one_of(&self.storm.clients, self.rng));
+        self.step(Action::Note);
+        self.next_event(EventName::Rebalancing, None);
+        self.step(Action::Hold { links: Links::Of(slow), lasts: lasting(1_500) });
+        self.wait(30);
+        self.step(Action::Crash { node: node.clone() });
+        self.wait(30);
+        self.step(Action::Restart { node });
+        500
+    }
+
+    fn of_client(&mut self, gust: Gust, broker: &str) -> u64 {
+        let client = one_of(&self.storm.clients, self.rng);
+        let lasts = self.rng.random_range(200..=4_000);
+        match gust {
+            Gust::LateRequests if self.storm.has_late_packets => {
+                self.delay_briefly(&named(&client), lasts / 2);
+            }
+            Gust::SlowClient => {
+                let by = Span::from_millis(lasts / 10);
+                self.step(Action::Delay {
+                    links: Links::Of(named(&client)),
+                    by,
+                    lasts: lasting(4_000),
+                });
+            }
+            Gust::LateRequests | Gust::LostAnswers => {
+                let links = between(&named(broker), &[client], false);
+                self.maybe_at_event(broker);
+                self.step(Action::Hold { links: links.clone(), lasts: lasting(lasts / 3 + 1) });
+                self.wait(lasts / 3);
+                self.step(Action::Reset { links });
+            }
+            Gust::ClientCutOff => self.cut(Links::Of(named(&client)), lasts),
+            Gust::ClientPause => {
+                self.step(Action::Pause { node: named(&client), lasts: lasting(lasts) });
+            }
+            _ => {
+                self.maybe_at_event(broker);
+                self.step(Action::Crash { node: named(&client) });
+                let down = one_of(&[lasts, lasts / 40], self.rng);
+                self.wait(down);
+                self.step(Action::Restart { node: named(&client) });
+            }
+        }
+        // The brokers are not concerned, so the next gust need not wait.
+        lasts / 4
+    }
+
+    fn of_voter(&mut self, gust: Gust) -> u64 {
+        let voter = one_of(&self.voters, self.rng);
+        let lasts = self.rng.random_range(300..=1_500);
+        match gust {
+            Gust::VoterFailure => {
+                let events = [EventName::Voted, EventName::Voted, EventName::ControllerElected];
+                if self.rng.random_bool(0.7) {
+                    let event = one_of(&events, self.rng);
+                    self.at_event(event, &voter);
+                    let later = self.rng.random_range(0..=15);
+                    self.step(Action::Note);
+                    self.wait(later);
+                }
+                self.step(Action::PowerLoss { node: named(&voter) });
+                let back = one_of(&[1, 10, 300], self.rng);
+                self.wait(back);
+                self.step(Action::Restart { node: named(&voter) });
+                100
+            }
+            Gust::LonelyController => {
+                let links = between(&NodeRef::Controller, &self.voters, true);
+                self.cut(links, lasts);
+                lasts
+            }
+            _ => {
+                let mut others = self.voters.clone();
+                others.retain(|other| *other != voter);
+                let other = one_of(&others, self.rng);
+                let links = between(&named(&voter), &[other], self.rng.random_bool(0.5));
+                self.step(Action::Sever { links, lasts: lasting(2 * lasts) });
+                100
+            }
+        }
+    }
+
+    /// Cuts the broker from the others. In half of the cases it fails just before that ends.
+    fn isolate(&mut self, broker: &str, from: Vec<String>, lasts: RangeInclusive<u64>) -> u64 {
+        let lasts = self.rng.random_range(lasts);
+        self.maybe_at_event(broker);
+        self.cut(between(&named(broker), &from, true), lasts);
+        if self.weak.as_ref().is_some_and(|weak| weak != broker) || self.rng.random_bool(0.5) {
+            return lasts + 300;
+        }
+        self.wait(lasts - 1);
+        lasts + self.fail(broker)
+    }
+
+    /// Delays what the machine sends to brokers in the next moment, for longer than it waits for an answer.
+    fn delay_briefly(&mut self, from: &NodeRef, more: u64) {
+        let links = between(from, &self.brokers, false);
+        let lasts = lasting(self.rng.random_range(20..=300));
+        self.step(Action::Delay { links, by: Span::from_millis(1_000 + more), lasts });
+    }
+
+    fn cut(&mut self, links: Links, millis: u64) {
+        if self.storm.has_late_packets && self.rng.random_bool(0.5) {
+            self.step(Action::Hold { links, lasts: lasting(millis) });
+        } else {
+            self.step(Action::Sever { links, lasts: lasting(millis) });
+        }
+    }
+
+    fn fail(&mut self, broker: &str) -> u64 {
+        let node = named(broker);
+        match self.weak {
+            Some(_) => self.away(Action::PowerLoss { node }, broker),
+            None => self.away(Action::Crash { node }, broker),
+        }
+    }
+
+    /// Adds an action that ends a broker's process, and the restart.
+    fn away(&mut self, action: Action, broker: &str) -> u64 {
+        let down = self.rng.random_range(200..=1_200);
+        self.step(action);
+        self.wait(down);
+        self.step(Action::Restart { node: named(broker) });
+        down + 600
+    }
+
+    fn maybe_at_event(&mut self, broker: &str) {
+        if self.rng.random_bool(0.5) {
+            let event = one_of(&self.storm.events, self.rng);
+            self.at_event(event, broker);
+        }
+    }
+
+    /// Lets the next step wait for the first such event of the machine.
+    fn at_event(&mut self, event: EventName, machine: &str) {
+        self.step(Action::Note);
+        self.next_event(event, Some(machine.to_owned()));
+    }
+
+    /// Lets the next step wait for the first such event after the last step.
+    fn next_event(&mut self, event: EventName, of: Option<String>) {
+        let after = self.next.after().map(str::to_owned);
+        self.next = Trigger::When { event, of, record: None, count: 1, after };
+    }
+
+    /// Adds a step. The next one follows at once.
+    fn step(&mut self, action: Action) {
+        let id = format!("gust-{}", self.steps.len() + 1);
+        let next = Trigger::After { step: id.clone(), wait: Span::default() };
+        let trigger = std::mem::replace(&mut self.next, next);
+        self.steps.push(Step { id: Some(id), trigger, action, say: None });
+    }
+
+    /// Lets the next step follow so much later.
+    fn wait(&mut self, millis: u64) {
+        if let Trigger::After { wait, .. } = &mut self.next {
+            *wait = Span::from_millis(millis);
+        }
+    }
+}

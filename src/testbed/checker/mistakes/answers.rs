@@ -1,0 +1,201 @@
+//! Checks that a write is confirmed only when the followers have it, and that a failed one is in no log.
+
+use std::collections::VecDeque;
+
+use retrial_history::{
+    ClientEvent, Event, EventId, EventKind, LogChange, NodeName, OffsetReach, Outcome,
+    ProgramEvent, RecordId, ReplicaChange, TransactionResult,
+};
+use retrial_plan::Cause;
+use retrial_types::{Offset, SortedMap, TopicPartition};
+use rustc_hash::FxHashMap as HashMap;
+
+use super::{mistake::Checked, watermarks::Watermarks};
+use crate::{Violation, index::Index, verdict::at};
+use crate::{causes::TRANSACTIONS_TOPIC, loads::OFFSETS_TOPIC};
+
+/// The appends to the topic of one kind of coordinators.
+#[derive(Default)]
+struct Appends<'a> {
+    /// Those that no high watermark has passed yet, by partition.
+    waiting: SortedMap<&'a TopicPartition, VecDeque<(Offset, EventId)>>,
+    /// The last one that is committed.
+    committed: Option<EventId>,
+    is_seen: bool,
+}
+
+impl<'a> Appends<'a> {
+    fn take(&mut self, event: &'a Event, partition: &'a TopicPartition, marks: &Watermarks<'_>) {
+        match &event.kind {
+            EventKind::Log { change: LogChange::Appended { base_offset, .. }, .. } => {
+                self.is_seen = true;
+                match marks.of(partition) {
+                    Some(_) => {
+                        let waiting = self.waiting.entry(partition).or_default();
+                        // An earlier leader's appends from here on are truncated.
+                        waiting.retain(|(offset, _)| offset < base_offset);
+                        waiting.push_back((*base_offset, event.id));
+                    }
+                    None => self.committed = Some(event.id),
+                }
+            }
+            EventKind::Replica { change: ReplicaChange::HighWatermark { offset }, .. } => {
+                let Some(waiting) = self.waiting.get_mut(partition) else { return };
+                while let Some((_, append)) = waiting.front().filter(|(base, _)| base < offset) {
+                    self.committed = self.committed.max(Some(*append));
+                    waiting.pop_front();
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// True if nothing that was appended after this event is committed.
+    fn has_none_since(&self, event: EventId) -> bool {
+        self.is_seen && self.committed.is_none_or(|committed| committed < event)
+    }
+}
+
+#[derive(Default)]
+struct Answers<'a> {
+    marks: Watermarks<'a>,
+    offsets: Appends<'a>,
+    transactions: Appends<'a>,
+    /// The commits of each consumer that have no answer yet.
+    committing: HashMap<&'a NodeName, Vec<(&'a [OffsetReach], EventId)>>,
+    /// The last acknowledgement in the open transaction of each program.
+    acked: HashMap<&'a NodeName, EventId>,
+    /// The sends that failed for certain.
+    failed: HashMap<&'a RecordId, EventId>,
+}
+
+pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
+    let mut answers = Answers::default();
+    for event in &index.history.events {
+        answers.marks.take(event);
+        match &event.kind {
+            EventKind::Log { partition, .. } | EventKind::Replica { partition, .. } => {
+                match partition.topic.as_str() {
+                    OFFSETS_TOPIC => answers.offsets.take(event, partition, &answers.marks),
+                    TRANSACTIONS_TOPIC => {
+                        answers.transactions.take(event, partition, &answers.marks)
+                    }
+                    _ => {}
+                }
+            }
+            EventKind::Program(of_program) => {
+                answers.of_producer(index, event, of_program, checked)
+            }
+            EventKind::Client(of_client) => answers.of_consumer(index, event, of_client, checked),
+            _ => {}
+        }
+    }
+    if !answers.failed.is_empty() {
+        answers.failed_and_written(index, checked);
+    }
+}
+
+impl<'a> Answers<'a> {
+    fn of_producer(
+        &mut self,
+        index: &Index<'_>,
+        event: &'a Event,
+        of_program: &'a ProgramEvent,
+        checked: &mut Checked,
+    ) {
+        let node = &event.node;
+        match of_program {
+            ProgramEvent::SendEnded { record, outcome: Outcome::Ok, partition, offset } => {
+                self.acked.insert(node, event.id);
+                checked.examined += 1;
+                let setup = index.history.setup.producers.get(&record.producer);
+                let Some(partition) = partition else { return };
+                if setup.is_none_or(|producer| &*producer.acks != "all") {
+                    return;
+                }
+                if let Some(behind) = self.marks.lacks(partition, *offset) {
+                    let place = at(partition, *offset);
+                    let what = format!("{record} was acked at {place}, above the high watermark");
+                    let violation = Violation::new("early-answer", &*what, Cause::AnsweredEarly);
+                    checked.add(None, violation.with([behind]).because(event.id, what).of([place]));
+                }
+            }
+            ProgramEvent::SendEnded { record, outcome: Outcome::Failed { .. }, .. } => {
+                self.failed.insert(record, event.id);
+            }
+            ProgramEvent::TransactionBegun => {
+                self.acked.remove(node);
+            }
+            ProgramEvent::TransactionEnded {
+                result: TransactionResult::Commit,
+                outcome: Outcome::Ok,
+            } => {
+                let Some(acked) = self.acked.remove(node) else { return };
+                checked.examined += 1;
+                if self.transactions.has_none_since(acked) {
+                    let what = format!(
+                        "a transaction of {node} was confirmed, and no outcome is replicated"
+                    );
+                    let violation = Violation::new("early-answer", &*what, Cause::AnsweredEarly)
+                        .because(acked, "its last record was acked")
+                        .because(event.id, what);
+                    checked.add(index.group_of(node), violation);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn of_consumer(
+        &mut self,
+        index: &Index<'_>,
+        event: &'a Event,
+        of_client: &'a ClientEvent,
+        checked: &mut Checked,
+    ) {
+        let node = &event.node;
+        match of_client {
+            ClientEvent::CommitInvoked { offsets, .. } if !offsets.is_empty() => {
+                self.committing.entry(node).or_default().push((offsets, event.id));
+            }
+            ClientEvent::CommitEnded { offsets, outcome, .. } => {
+                let Some(open) = self.committing.get_mut(node) else { return };
+                // Of equal commits the last one counts as ended, so that each is judged by the earliest call.
+                let Some(first) = open.iter().position(|(its, _)| its == offsets) else { return };
+                let asked = open[first].1;
+                let last = open.iter().rposition(|(its, _)| its == offsets).unwrap_or(first);
+                open.remove(last);
+                checked.examined += 1;
+                if *outcome == Outcome::Ok && self.offsets.has_none_since(asked) {
+                    let what = format!("a commit of {node} was confirmed, and is not replicated");
+                    let violation = Violation::new("early-answer", &*what, Cause::AnsweredEarly)
+                        .because(asked, format!("{node} sent a commit"))
+                        .because(event.id, what);
+                    checked.add(index.group_of(node), violation);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn failed_and_written(&self, index: &Index<'_>, checked: &mut Checked) {
+        for (partition, log) in &index.logs {
+            for record in log.records {
+                let Some((id, failed)) =
+                    record.id.as_ref().and_then(|id| self.failed.get_key_value(id))
+                else {
+                    continue;
+                };
+                // The records of an aborted transaction fail, wherever they are.
+                if index.fates.counts(partition, record.offset) {
+                    let place = at(partition, record.offset);
+                    let what = format!("{id} has failed for certain, and is at {place}");
+                    let violation = Violation::new("failed-write", what, Cause::WrongAnswer)
+                        .because(*failed, format!("the program was told that {id} is not written"))
+                        .because(log.event, format!("the log holds it at {place}"));
+                    checked.add_at(*failed, None, violation.of([place]));
+                }
+            }
+        }
+    }
+}

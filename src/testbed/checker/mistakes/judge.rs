@@ -1,0 +1,69 @@
+//! Judges `protocol-kept`, and gives violations their mistake as a cause.
+
+use retrial_history::FaultKind;
+
+use super::mistake::{Checked, has_fault, may_have_losses};
+use super::{answers, reads, remains};
+use crate::{Verdict, Violation, index::Index, survival};
+
+/// Checks that brokers, coordinators and clients made no mistake.
+pub(crate) fn protocol_kept(index: &Index<'_>) -> Verdict {
+    if let Some(reason) = why_unknown(index) {
+        return Verdict::Unknown { reason: reason.into(), is_open: false };
+    }
+    let mut checked = in_events(index);
+    if index.stood_still.is_some() {
+        remains::check(index, &mut checked);
+    }
+    // The later ones may follow from the first.
+    let first = checked.mistakes.into_iter().min_by_key(|mistake| mistake.at);
+    let violations = Vec::from_iter(first.map(|mistake| mistake.violation));
+    Verdict::of(index, checked.examined, violations, "nothing was written or read")
+}
+
+fn why_unknown(index: &Index<'_>) -> Option<&'static str> {
+    let setup = &index.history.setup;
+    if setup.has_past_bugs() {
+        Some("a former behaviour of Kafka is switched on")
+    } else if setup.apache_kafka || setup.has_programs {
+        Some("real programs do not show all of their state")
+    } else {
+        None
+    }
+}
+
+fn in_events(index: &Index<'_>) -> Checked {
+    let mut checked = Checked::default();
+    answers::check(index, &mut checked);
+    reads::check(index, &mut checked);
+    // Only a wrong clock makes retention come before its time.
+    if index.incarnations.have_deletions()
+        && !has_fault(index, FaultKind::MovedClock)
+        && !may_have_losses(index)
+    {
+        for early in survival::deleted_too_early(index, None) {
+            checked.add(None, early);
+        }
+    }
+    checked
+}
+
+/// Gives a violation of `of` the first mistake that came before it and concerns it, as its cause.
+pub(crate) fn or_mistake(index: &Index<'_>, of: &str, violation: Violation) -> Violation {
+    let mistakes = index.mistakes.get_or_init(|| {
+        if why_unknown(index).is_some() {
+            return Vec::new();
+        }
+        let mut checked = in_events(index);
+        remains::check(index, &mut checked);
+        checked.mistakes
+    });
+    let related = mistakes.iter().filter(|mistake| {
+        violation.why.iter().any(|evidence| evidence.event >= mistake.at)
+            && mistake.concerns(index, of, &violation)
+    });
+    let Some(first) = related.min_by_key(|mistake| mistake.at) else { return violation };
+    let mut more = first.violation.why.clone();
+    more.retain(|evidence| violation.why.iter().all(|known| known.event != evidence.event));
+    Violation { cause: first.violation.cause, ..violation }.with(more)
+}

@@ -1,0 +1,23 @@
+//! Finds what a broker, a coordinator or a client library did wrong by itself.
+//!
+//! All other causes are settings, faults and programs. Without this room a bug of Kafka would be blamed on one of them: a
+//! poll that leaves records out looks like a program that commits too early. So a mistake comes first. It is the cause of
+//! each later violation in its partition or group.
+//!
+//! | file | finds |
+//! |---|---|
+//! | `judge` | the verdict of `protocol-kept`, and the mistake behind a violation |
+//! | `answers` | writes that are confirmed too early, or whose outcome is told wrongly |
+//! | `reads` | polls that return what a consumer must not see, or leave out what it must |
+//! | `remains` | what is wrong at the end, and has no other cause |
+
+mod answers;
+mod judge;
+mod mistake;
+mod reads;
+mod remains;
+mod watermarks;
+
+pub(super) use judge::{or_mistake, protocol_kept};
+pub(super) use mistake::Mistake;
+pub(super) use reads::above_high_watermark;

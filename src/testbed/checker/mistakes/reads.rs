@@ -1,0 +1,215 @@
+//! Checks each poll: it has the records at the consumer's position, and only those that the consumer may see.
+
+use retrial_history::{
+    ClientEvent, Delivery, Event, EventId, Fate, LoggedRecord, NodeName, OUT_OF_RANGE,
+    PositionReason, ProgramEvent,
+};
+use retrial_plan::Cause;
+use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
+
+use super::mistake::{Checked, may_have_losses};
+use super::watermarks::Watermarks;
+use crate::{Violation, compaction::may_remove, index::Index, polls::Cursors, verdict::at};
+
+struct Reads<'i, 'a> {
+    index: &'i Index<'a>,
+    marks: Watermarks<'a>,
+    cursors: Cursors<'a>,
+    /// The last time that each consumer was told that a position is out of range.
+    out_of_range: SortedMap<&'a NodeName, EventId>,
+    /// The events by which a consumer took up a position behind the high watermark.
+    too_far: SortedSet<EventId>,
+    /// The first offset of each transaction in the logs at the end, and that of its marker. Ascending.
+    transactions: SortedMap<&'a TopicPartition, Vec<(Offset, Offset)>>,
+    has_losses: bool,
+}
+
+pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
+    let mut reads = Reads {
+        index,
+        marks: Watermarks::default(),
+        cursors: Cursors::default(),
+        out_of_range: SortedMap::new(),
+        too_far: SortedSet::new(),
+        transactions: index.logs.keys().map(|it| (*it, transactions(index, it))).collect(),
+        has_losses: may_have_losses(index),
+    };
+    for event in &index.history.events {
+        reads.marks.take(event);
+        if let Some(group) = index.group_of(&event.node) {
+            reads.take(event, group, checked);
+        }
+    }
+}
+
+fn transactions(index: &Index<'_>, partition: &TopicPartition) -> Vec<(Offset, Offset)> {
+    let mut open = SortedMap::new();
+    let mut all = Vec::new();
+    for (batch, _) in index.fates.batches(partition) {
+        match batch.marker {
+            None => drop(open.entry(batch.producer_id).or_insert(batch.base)),
+            Some(_) => all.extend(open.remove(&batch.producer_id).map(|first| (first, batch.base))),
+        }
+    }
+    all.sort_unstable();
+    all
+}
+
+/// Returns the first record that the group got before any broker had shown it as committed. Such a record is seldom lost
+/// afterwards, so the logs at the end hardly ever show this.
+pub(crate) fn above_high_watermark(index: &Index<'_>, group: &str) -> Option<Violation> {
+    // The high watermarks of Apache Kafka show only in some of its answers.
+    if index.history.setup.apache_kafka {
+        return None;
+    }
+    let mut marks = Watermarks::default();
+    index.history.events.iter().find_map(|event| {
+        marks.take(event);
+        let ProgramEvent::Polled { records } = event.kind.program()? else { return None };
+        index.group_of(&event.node).filter(|its| *its == group)?;
+        records.iter().find_map(|record| uncommitted(&marks, event, group, record))
+    })
+}
+
+fn uncommitted(
+    marks: &Watermarks<'_>,
+    poll: &Event,
+    group: &str,
+    record: &Delivery,
+) -> Option<Violation> {
+    let behind = marks.lacks(&record.partition, record.offset)?;
+    let place = at(&record.partition, record.offset);
+    let what = format!("{group} got {place}, which is above the high watermark");
+    let violation = Violation::new("uncommitted-read", what, Cause::ReadAboveHighWatermark);
+    Some(
+        violation.with([behind]).because(poll.id, format!("{} got {place}", poll.node)).of([place]),
+    )
+}
+
+impl<'a> Reads<'_, 'a> {
+    fn take(&mut self, event: &'a Event, group: &str, checked: &mut Checked) {
+        if event.kind.is_error(OUT_OF_RANGE) {
+            self.out_of_range.insert(&event.node, event.id);
+        }
+        if let Some(violation) = self.false_reset(event) {
+            checked.add(Some(group), violation);
+        }
+        if let Some(ClientEvent::PositionSet { partition, offset, .. }) = event.kind.client()
+            && self.marks.of(partition).is_none_or(|(shown, _)| shown < *offset)
+        {
+            self.too_far.insert(event.id);
+        }
+        self.cursors.follow(event);
+        let Some(ProgramEvent::Polled { records }) = event.kind.program() else { return };
+        let setup = &self.index.history.setup.groups[group];
+        for record in records {
+            checked.examined += 1;
+            let stood = self.cursors.advance(event, record);
+            let mut found = uncommitted(&self.marks, event, group, record);
+            if found.is_none() && self.is_as_at_the_end(&record.partition, event.id) {
+                if setup.read_committed {
+                    found = self.not_stable(event, record).or_else(|| self.aborted(event, record));
+                }
+                // A share group has no position.
+                if let Some(stood) = stood.filter(|_| setup.delivery_limit.is_none()) {
+                    found = found.or_else(|| self.misplaced(event, group, record, stood));
+                }
+            }
+            if let Some(violation) = found {
+                checked.add(Some(group), violation);
+            }
+        }
+    }
+
+    /// True if what was committed in the partition at this event is what its log has at the end, apart from deletions.
+    fn is_as_at_the_end(&self, partition: &TopicPartition, event: EventId) -> bool {
+        let incarnations = &self.index.incarnations;
+        let incarnation = incarnations.at(partition, event);
+        !self.has_losses
+            && !incarnation.is_deleted()
+            && !incarnations.is_again(partition, incarnation)
+    }
+
+    /// Checks that each transaction that began before the record has a committed marker.
+    fn not_stable(&self, poll: &Event, record: &Delivery) -> Option<Violation> {
+        let Delivery { partition, offset, .. } = record;
+        let (shown, _) = self.marks.of(partition)?;
+        let all = self.transactions.get(partition)?;
+        let before = &all[..all.partition_point(|(first, _)| first <= offset)];
+        let (first, marker) = before.iter().find(|(_, marker)| *marker >= shown)?;
+        let place = at(partition, *offset);
+        let what =
+            format!("{} got {place} while the transaction from offset {first} was open", poll.node);
+        let violation = Violation::new("uncommitted-read", &*what, Cause::ReadPastOpenTransaction);
+        Some(
+            violation.with(self.marks.lacks(partition, *marker)).because(poll.id, what).of([place]),
+        )
+    }
+
+    fn aborted(&self, poll: &Event, record: &Delivery) -> Option<Violation> {
+        let fate = self.index.fates.of_record(&record.partition, record.offset);
+        fate.filter(|fate| *fate == Fate::Aborted)?;
+        let place = at(&record.partition, record.offset);
+        let what = format!("{} got {place}, whose transaction is aborted", poll.node);
+        let violation = Violation::new("aborted-read", &*what, Cause::AbortNotSkipped);
+        Some(violation.because(poll.id, what).of([place]))
+    }
+
+    /// Checks that the record is the next one from the consumer's position on.
+    fn misplaced(
+        &self,
+        poll: &Event,
+        group: &str,
+        record: &Delivery,
+        (cursor, since): (Offset, EventId),
+    ) -> Option<Violation> {
+        let Delivery { partition, offset, .. } = record;
+        if *offset == cursor {
+            return None;
+        }
+        let mut passed = self.index.logs.get(partition)?.between(cursor, *offset).iter();
+        let wrong = if *offset < cursor {
+            *offset
+        } else {
+            passed.find(|it| self.is_owed(group, partition, it))?.offset
+        };
+        let node = &poll.node;
+        let what = format!("{node} was at {}, and got offset {offset} next", at(partition, cursor));
+        let violation = Violation::new("misplaced-poll", what, Cause::WrongRecordsPolled)
+            .because(since, format!("{node} was at {}", at(partition, cursor)))
+            .because(poll.id, format!("{node} received offset {offset}"));
+        Some(violation.of([at(partition, wrong)]))
+    }
+
+    /// True if no replica may leave the record out. Each compacts its log by itself.
+    fn is_owed(&self, group: &str, partition: &TopicPartition, record: &LoggedRecord) -> bool {
+        let acked = record.id.as_ref().and_then(|id| self.index.ack_of(id));
+        self.index.may_read(group, partition, record.offset)
+            && acked.is_some_and(|acked| !may_remove(self.index, &acked))
+    }
+
+    /// Checks that a consumer gives up its position only if the log does not have it.
+    fn false_reset(&self, event: &'a Event) -> Option<Violation> {
+        let ClientEvent::PositionSet { partition, offset, why } = event.kind.client()? else {
+            return None;
+        };
+        let node = &event.node;
+        let (cursor, since) = self.cursors.of(node, partition)?;
+        let is_out_of_range = why.is_reset() && self.out_of_range.get(node) > Some(&since);
+        let start = self.index.incarnations.at(partition, event.id).start_at(event.id);
+        let (shown, _) = self.marks.of(partition)?;
+        let is_false = (is_out_of_range || *why == PositionReason::LogTruncated)
+            && (start..=shown).contains(&cursor)
+            && *offset != cursor
+            && !self.too_far.contains(&since)
+            && self.is_as_at_the_end(partition, event.id);
+        is_false.then(|| {
+            let place = at(partition, cursor);
+            let what = format!("{node} gave up its position {place}, which is in the log");
+            Violation::new("false-reset", what, Cause::PositionGivenUp)
+                .because(since, format!("{node} was at {place}"))
+                .because(event.id, format!("{node} went to offset {offset} ({why})"))
+                .of([place])
+        })
+    }
+}
