@@ -1,0 +1,117 @@
+//! Reads the planted bugs from the files in `bugs/`, and writes one into the text of its source file.
+
+use std::{collections::BTreeMap, fs, ops::Range, path::Path};
+
+use serde::Deserialize;
+
+/// A mistake of the kind that real brokers and clients had.
+///
+/// Without `when`, `right` and `wrong` are expressions without effects, whose values can be compared. The bug's place
+/// counts as reached if they differ. With `when` they may be statements, and the place is reached if `when` holds.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Bug {
+    /// The key of its table.
+    #[serde(skip)]
+    pub name: String,
+    /// One sentence: which component does what wrongly.
+    pub story: String,
+    /// The source file, from `src/kafka` on.
+    pub file: String,
+    /// A text that the file has once. `right` is then the first such text behind its start.
+    pub after: Option<String>,
+    /// The code that is there. Line breaks and indentation do not matter.
+    pub right: String,
+    /// The code that runs in its place.
+    pub wrong: String,
+    /// A condition without effects. It must hold whenever `wrong` would do something else than `right`.
+    pub when: Option<String>,
+    /// The causes that tell the story truly.
+    #[serde(default)]
+    pub causes: Vec<String>,
+}
+
+/// Returns the bugs of all files in `folder`, in the order of the files and then of their tables.
+///
+/// # Errors
+/// Names the file that cannot be read, or a name that two bugs have.
+pub fn bugs(folder: &Path) -> Result<Vec<Bug>, String> {
+    let entries = fs::read_dir(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+    let mut files: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
+    files.sort();
+    let mut bugs: Vec<Bug> = Vec::new();
+    for file in files {
+        let text = fs::read_to_string(&file).map_err(|error| error.to_string());
+        let tables: BTreeMap<toml::Spanned<String>, Bug> = text
+            .and_then(|text| toml::from_str(&text).map_err(|error| error.to_string()))
+            .map_err(|error| format!("{}: {error}", file.display()))?;
+        let mut tables = Vec::from_iter(tables);
+        tables.sort_by_key(|(name, _)| name.span().start);
+        for (name, bug) in tables {
+            let name = name.into_inner();
+            if bugs.iter().any(|known| known.name == name) {
+                return Err(format!("{}: another bug is called `{name}`", file.display()));
+            }
+            bugs.push(Bug { name, ..bug });
+        }
+    }
+    Ok(bugs)
+}
+
+/// Returns the text of a source file with these bugs in it, each behind the switch.
+///
+/// # Errors
+/// Names a bug whose code is not in the text, is there several times, or overlaps with that of another bug.
+pub fn planted(text: &str, bugs: &[&Bug]) -> Result<String, String> {
+    let mut places = Vec::new();
+    for bug in bugs {
+        let place = bug.place(text);
+        places.push((place.map_err(|why| format!("{}: {} {why}", bug.name, bug.file))?, bug));
+    }
+    places.sort_by_key(|(place, _)| place.start);
+    let mut planted = String::new();
+    let mut done = 0;
+    for (place, bug) in places {
+        if place.start < done {
+            return Err(format!("{}: its code overlaps with that of another bug", bug.name));
+        }
+        planted.push_str(&text[done..place.start]);
+        planted.push_str(&bug.switched(&text[place.clone()]));
+        done = place.end;
+    }
+    Ok(planted + &text[done..])
+}
+
+impl Bug {
+    fn place(&self, text: &str) -> Result<Range<usize>, String> {
+        let wanted = self.after.as_ref().unwrap_or(&self.right);
+        let found = occurrences(text, wanted);
+        let [first] = &found[..] else {
+            return Err(format!("has `{wanted}` {} times, not once", found.len()));
+        };
+        let place = occurrences(text, &self.right).into_iter().find(|it| it.start >= first.start);
+        place.ok_or_else(|| format!("has no `{}` after `{wanted}`", self.right))
+    }
+
+    fn switched(&self, right: &str) -> String {
+        let Bug { name, wrong, .. } = self;
+        match &self.when {
+            None => format!("::retrial_types::planted::choose({name:?}, {right}, {wrong})"),
+            Some(when) => format!(
+                "if ({when}) && ::retrial_types::planted::strikes({name:?}) {{ {wrong} }} else {{ {right} }}"
+            ),
+        }
+    }
+}
+
+/// Returns where the text has the wanted code, with any white space between its signs.
+fn occurrences(text: &str, wanted: &str) -> Vec<Range<usize>> {
+    let wanted: Vec<u8> = wanted.bytes().filter(|sign| !sign.is_ascii_whitespace()).collect();
+    let (offsets, signs): (Vec<usize>, Vec<u8>) =
+        text.bytes().enumerate().filter(|(_, sign)| !sign.is_ascii_whitespace()).unzip();
+    if wanted.is_empty() {
+        return Vec::new();
+    }
+    let starts = signs.windows(wanted.len()).enumerate().filter(|(_, window)| *window == wanted);
+    starts.map(|(start, _)| offsets[start]..offsets[start + wanted.len() - 1] + 1).collect()
+}

@@ -1,0 +1,179 @@
+//! Reads the command line, measures the chosen bugs, and prints, keeps or compares the results.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
+
+use clap::Parser;
+
+use crate::bug::{Bug, bugs};
+use crate::copy::build;
+use crate::program::{Grounds, Program};
+use crate::search::{Baseline, Search, baseline, of_past, of_planted, on_all_cores};
+use crate::table::{Row, section};
+
+/// Plants bugs into a copy of the project, and measures how soon a hunt finds each
+#[derive(Parser)]
+#[command(name = "cargo bench --bench detection --")]
+struct Options {
+    /// Planted bugs, numbers of past behaviours, `planted` or `past` [default: all]
+    names: Vec<String>,
+    /// Give up after so many trials
+    #[arg(long, default_value_t = 2_000)]
+    trials: u64,
+    /// Go on until so many seeds have shown the bug
+    #[arg(long, default_value_t = 3)]
+    finds: usize,
+    /// Shrink the first find of one in so many bugs; with 0 of none
+    #[arg(long, default_value_t = 1)]
+    shrink_every: u64,
+    /// Write the results into sims/detection/results, with which later runs are compared
+    #[arg(long)]
+    keep: bool,
+    /// Cargo says this to every benchmark
+    #[arg(long, hide = true)]
+    bench: bool,
+}
+
+struct Bench {
+    options: Options,
+    program: Program,
+    /// The folder for the baseline and for shrunk finds.
+    out: PathBuf,
+}
+
+/// Runs the benchmark with the arguments of this process.
+pub fn run_benchmark() -> ExitCode {
+    match measure(Options::parse()) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(problem) => {
+            eprintln!("{problem}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn measure(options: Options) -> Result<(), String> {
+    let here = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let root = here.ancestors().nth(2).expect("this crate is two folders deep");
+    let mut bugs = bugs(&here.join("bugs"))?;
+    let program = Program { path: build(root, &bugs)? };
+    let Grounds { campaigns, mut past } = program.grounds()?;
+    if let Some(unknown) = options.names.iter().find(|name| {
+        !["planted", "past"].contains(&name.as_str())
+            && bugs.iter().all(|bug| bug.name != **name)
+            && past.iter().all(|(number, _)| number != *name)
+    }) {
+        return Err(format!("`{unknown}` is neither in sims/detection/bugs nor in `hunt --list`"));
+    }
+    bugs.retain(|bug| options.chooses(&bug.name, "planted"));
+    past.retain(|(number, _)| options.chooses(number, "past"));
+
+    let bench = Bench { options, program, out: root.join("target/planted/finds") };
+    let baseline = if bugs.is_empty() { Baseline::new() } else { bench.baseline(&campaigns)? };
+    let planted = on_all_cores(&bugs, |bug| bench.planted(bug, &baseline));
+    let past = on_all_cores(&past, |(number, name)| bench.past(number, name));
+    let mut problems = false_alarms(&baseline);
+    for (kind, what, rows) in
+        [("planted", "planted bugs", planted), ("past", "past behaviours", past)]
+    {
+        let file = here.join(format!("results/{kind}.md"));
+        let report = section(&rows, what);
+        println!("{report}");
+        if bench.options.keep && bench.options.chooses(kind, kind) {
+            let Options { trials, finds, shrink_every, .. } = bench.options;
+            let options =
+                format!("--trials {trials} --finds {finds} --shrink-every {shrink_every}");
+            let text = format!(
+                "# The {what}\n\n`cargo bench --bench detection -- {kind} {options}`\n{report}"
+            );
+            fs::write(&file, text).map_err(|error| format!("{}: {error}", file.display()))?;
+        }
+        let kept = fs::read_to_string(&file).unwrap_or_default();
+        problems.extend(rows.iter().filter_map(|row| row.has_become_harder(&kept)));
+    }
+    if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
+}
+
+fn false_alarms(baseline: &Baseline) -> Vec<String> {
+    let red = baseline.iter().filter_map(|(seed, run)| Some((seed, run.find.as_ref()?)));
+    red.map(|(seed, find)| {
+        format!(
+            "red without a bug: retrial hunt {} --seeds {}: {}",
+            seed.ground, seed.number, find.what
+        )
+    })
+    .collect()
+}
+
+impl Options {
+    fn chooses(&self, name: &str, kind: &str) -> bool {
+        self.names.is_empty() || self.names.iter().any(|chosen| chosen == name || chosen == kind)
+    }
+}
+
+impl Bench {
+    /// Returns the hunt without a bug. It is kept for as long as the program stays the same.
+    fn baseline(&self, campaigns: &[String]) -> Result<Baseline, String> {
+        let built = fs::metadata(&self.program.path).and_then(|program| program.modified());
+        let key = format!("{built:?} {}", self.options.trials);
+        let file = self.out.join("baseline.json");
+        let kept = fs::read_to_string(&file).unwrap_or_default();
+        if let Ok((of, baseline)) = serde_json::from_str::<(String, Baseline)>(&kept)
+            && of == key
+        {
+            return Ok(baseline);
+        }
+        let trials = self.options.trials;
+        let baseline = baseline(&self.program, campaigns, trials, |done| {
+            eprintln!("without a bug: {done} of {trials} trials");
+        });
+        let text = serde_json::json!([key, baseline]).to_string();
+        let written = fs::create_dir_all(&self.out).and_then(|()| fs::write(&file, text));
+        written.map_err(|error| format!("{}: {error}", file.display()))?;
+        Ok(baseline)
+    }
+
+    fn planted(&self, bug: &Bug, baseline: &Baseline) -> Row {
+        let search = of_planted(&self.program, baseline, &bug.name, self.options.finds);
+        let reached = baseline.iter().filter(|(_, run)| run.places.contains(&bug.name)).count();
+        Row {
+            causes: Some(bug.causes.clone()),
+            reached: Some(reached as f64 / baseline.len() as f64),
+            ..self.row(&bug.name, Some(bug), search)
+        }
+    }
+
+    fn past(&self, number: &str, name: &str) -> Row {
+        let search = of_past(&self.program, number, self.options.trials, self.options.finds);
+        self.row(&format!("{number}-{name}"), None, search)
+    }
+
+    /// Chooses by the name alone, so that the sample does not depend on the results.
+    fn is_shrunk(&self, name: &str) -> bool {
+        name.bytes().map(u64::from).sum::<u64>().checked_rem(self.options.shrink_every) == Some(0)
+    }
+
+    /// Shrinks the first find, and tells on standard error how each can be repeated.
+    fn row(&self, name: &str, bug: Option<&Bug>, search: Search) -> Row {
+        let story = bug.map(|bug| format!(". {}", bug.story)).unwrap_or_default();
+        let bug = bug.map(|bug| bug.name.as_str());
+        let switch = bug.map(|bug| format!("RETRIAL_PLANTED={bug} ")).unwrap_or_default();
+        let mut told =
+            format!("{name}: {} finds in {} trials{story}", search.hits.len(), search.trials);
+        for hit in &search.hits {
+            let program = "target/planted/target/debug/retrial";
+            told.push_str(&format!(
+                "\n  {}\n    {switch}{program} hunt {} --seeds {}",
+                hit.find.what, hit.seed.ground, hit.seed.number
+            ));
+        }
+        eprintln!("{told}");
+        let first = search.hits.first().filter(|_| self.is_shrunk(name));
+        let shrunk = first.map(|hit| self.program.shrink(&hit.seed, bug, &self.out.join(name)));
+        let shrunk = shrunk.and_then(|run| Some((run.steps?, run.seconds)));
+        Row { name: name.to_owned(), search, shrunk, ..Row::default() }
+    }
+}

@@ -1,0 +1,113 @@
+//! Measures how soon a hunt finds a bug.
+//!
+//! The hunt runs once without any bug. A seed that does not reach a bug's place there would be the same with that bug, so
+//! only the others run again.
+
+use std::{
+    sync::{Mutex, PoisonError},
+    thread,
+};
+
+use crate::program::{Find, Program, Run, Seed};
+
+/// The seeds of `retrial hunt`, in its order, with their results while no bug is on.
+pub type Baseline = Vec<(Seed, Run)>;
+
+/// The result of a search for one bug.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct Search {
+    /// The trials up to the end of the search.
+    pub trials: u64,
+    /// Their CPU time.
+    pub seconds: f64,
+    /// In their order.
+    pub hits: Vec<Hit>,
+}
+
+/// A seed that shows the bug.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Hit {
+    pub seed: Seed,
+    pub find: Find,
+    /// The trials of the search up to here, and their CPU time.
+    pub trials: u64,
+    pub seconds: f64,
+}
+
+impl Search {
+    fn add(&mut self, seed: &Seed, run: Run) {
+        self.trials += run.trials;
+        self.seconds += run.seconds;
+        let Search { trials, seconds, .. } = *self;
+        self.hits.extend(run.find.map(|find| Hit { seed: seed.clone(), find, trials, seconds }));
+    }
+}
+
+/// Runs each seed on all campaigns, until there are so many trials. `progress` gets their number so far.
+pub fn baseline(
+    program: &Program,
+    campaigns: &[String],
+    trials: u64,
+    mut progress: impl FnMut(u64),
+) -> Baseline {
+    let mut baseline = Baseline::new();
+    let mut done = 0;
+    for number in 0.. {
+        let seeds = campaigns.iter().map(|ground| Seed { ground: ground.clone(), number });
+        let seeds: Vec<Seed> = seeds.collect();
+        let runs = on_all_cores(&seeds, |seed| program.run(seed, None));
+        for (seed, run) in seeds.into_iter().zip(runs) {
+            done += run.trials;
+            if done > trials {
+                return baseline;
+            }
+            baseline.push((seed, run));
+        }
+        progress(done);
+    }
+    baseline
+}
+
+/// Runs the baseline's seeds with a planted bug, until so many of them have shown it.
+pub fn of_planted(program: &Program, baseline: &Baseline, bug: &str, hits: usize) -> Search {
+    let mut search = Search::default();
+    for (seed, without) in baseline {
+        // A seed that is red by itself says nothing about the bug.
+        let may_show = without.places.contains(bug) && without.find.is_none();
+        let run = match may_show {
+            true => program.run(seed, Some(bug)),
+            false => Run { find: None, ..without.clone() },
+        };
+        search.add(seed, run);
+        if search.hits.len() >= hits {
+            break;
+        }
+    }
+    search
+}
+
+/// Runs the campaign of a past behaviour with that behaviour, until so many seeds have shown it or the trials are used up.
+pub fn of_past(program: &Program, entry: &str, trials: u64, hits: usize) -> Search {
+    let mut search = Search::default();
+    let mut seed = Seed { ground: entry.to_owned(), number: 0 };
+    while search.trials < trials && search.hits.len() < hits {
+        search.add(&seed, program.run(&seed, None));
+        seed.number += 1;
+    }
+    search
+}
+
+/// Returns the result of `work` for each item, in their order.
+pub fn on_all_cores<I: Sync, T: Send>(items: &[I], work: impl Fn(&I) -> T + Sync) -> Vec<T> {
+    let waiting = Mutex::new(items.iter().enumerate());
+    let take = || waiting.lock().unwrap_or_else(PoisonError::into_inner).next();
+    let cores = thread::available_parallelism().map_or(1, usize::from);
+    let mut results: Vec<(usize, T)> = thread::scope(|scope| {
+        let worker =
+            || std::iter::from_fn(take).map(|(at, item)| (at, work(item))).collect::<Vec<_>>();
+        let workers: Vec<_> = (0..cores).map(|_| scope.spawn(worker)).collect();
+        workers.into_iter().flat_map(|worker| worker.join().expect("no worker panics")).collect()
+    });
+    results.sort_by_key(|(at, _)| *at);
+    results.into_iter().map(|(_, result)| result).collect()
+}

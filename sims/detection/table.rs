@@ -1,0 +1,144 @@
+//! Writes the results as a table in Markdown, and compares them with those that were kept.
+
+use std::fmt;
+
+use crate::search::{Hit, Search};
+
+/// A bug fails the benchmark if a find takes so many times the trials that it took.
+const HARDER: u64 = 5;
+/// Fewer trials for a find count as so many. A hunt needs as many to visit each campaign once, so below this the order of the
+/// campaigns decides.
+const FEW_TRIALS: u64 = 60;
+
+/// The head of the table.
+pub const HEAD: &str = "\
+| bug | first find: trials | CPU-seconds | trials for each find | checker | cause | steps | shrinking: CPU-seconds | place reached |
+|---|---|---|---|---|---|---|---|---|";
+
+/// The results for one bug or past behaviour.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct Row {
+    pub name: String,
+    pub search: Search,
+    /// The causes that tell its story truly; `None` for a past behaviour, whose scenario checks its cause.
+    pub causes: Option<Vec<String>>,
+    /// The steps of the first find's shrunk plan, and the CPU time for that.
+    pub shrunk: Option<(u64, f64)>,
+    /// The share of seeds that reach its place.
+    pub reached: Option<f64>,
+}
+
+/// How well a find tells what is wrong.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Telling {
+    /// A true cause, or an invariant or assertion that names the component's mistake itself.
+    Right,
+    /// The symptom alone.
+    NoCause,
+    /// A cause that is not the one.
+    Wrong,
+}
+
+impl Row {
+    /// Judges the first find; `None` if there is none.
+    pub fn telling(&self) -> Option<Telling> {
+        let find = &self.search.hits.first()?.find;
+        Some(match (&find.cause, &self.causes) {
+            (None, _) if matches!(&*find.checker, "no-progress" | "no-end") => Telling::NoCause,
+            (Some(cause), _) if cause == "unexplained" => Telling::NoCause,
+            (Some(cause), Some(causes)) if !causes.contains(cause) => Telling::Wrong,
+            _ => Telling::Right,
+        })
+    }
+
+    /// No find counts as half a find.
+    fn trials_for_each_find(&self) -> u64 {
+        2 * self.search.trials / (2 * self.search.hits.len() as u64).max(1)
+    }
+
+    /// Returns a sentence if the bug is several times harder to find than the kept table says, or has lost its cause.
+    pub fn has_become_harder(&self, kept: &str) -> Option<String> {
+        let Some(row) = kept.lines().find(|line| line.starts_with(&format!("| {} |", self.name)))
+        else {
+            return Some(format!(
+                "{} has no kept result: run the benchmark with --keep",
+                self.name
+            ));
+        };
+        if self.telling() == Some(Telling::Wrong) && !row.contains("**") {
+            return Some(format!("{} has a wrong cause, and had the right one", self.name));
+        }
+        let cell = row.split('|').nth(4)?;
+        let was: u64 = cell.trim().trim_start_matches("about ").parse().ok()?;
+        let now = self.trials_for_each_find();
+        (now > HARDER * was.max(FEW_TRIALS))
+            .then(|| format!("{} takes {now} trials for each find, and took {was}", self.name))
+    }
+}
+
+impl fmt::Display for Row {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "| {} | ", self.name)?;
+        let each = self.trials_for_each_find();
+        match self.search.hits.first() {
+            None => write!(f, "**none in {}** | | about {each} | | |", self.search.trials)?,
+            Some(Hit { find, trials, seconds, .. }) => {
+                write!(f, "{trials} | {seconds:.0} | {each} | {} | ", find.checker)?;
+                let cause = find.cause.as_deref().unwrap_or_default();
+                match self.telling() {
+                    Some(Telling::Wrong) => write!(f, "{cause} (**wrong**) |")?,
+                    Some(Telling::NoCause) => write!(f, "**none** |")?,
+                    _ => write!(f, "{cause} |")?,
+                }
+            }
+        }
+        match self.shrunk {
+            Some((steps, seconds)) => write!(f, " {steps} | {seconds:.0} |")?,
+            None => write!(f, " | |")?,
+        }
+        match self.reached {
+            Some(share) => write!(f, " {:.1} % |", 100.0 * share),
+            None => write!(f, " |"),
+        }
+    }
+}
+
+/// Returns the rows as a table, below their sum.
+pub fn section(rows: &[Row], what: &str) -> String {
+    if rows.is_empty() {
+        return String::new();
+    }
+    let lines: String = rows.iter().map(|row| format!("{row}\n")).collect();
+    format!("\n{}\n\n{HEAD}\n{lines}", totals(rows, what))
+}
+
+fn totals(rows: &[Row], what: &str) -> String {
+    let firsts: Vec<&Hit> = rows.iter().filter_map(|row| row.search.hits.first()).collect();
+    let told = |telling| rows.iter().filter(|row| row.telling() == Some(telling)).count();
+    let mut text = format!(
+        "Of {} {what} {} were found, at a median of {:.0} trials and {:.0} CPU-seconds. \
+         The first find tells {} rightly, {} without a cause, and {} with a wrong one.",
+        rows.len(),
+        firsts.len(),
+        median(firsts.iter().map(|hit| hit.trials as f64)),
+        median(firsts.iter().map(|hit| hit.seconds)),
+        told(Telling::Right),
+        told(Telling::NoCause),
+        told(Telling::Wrong),
+    );
+    let shrunk: Vec<(u64, f64)> = rows.iter().filter_map(|row| row.shrunk).collect();
+    if !shrunk.is_empty() {
+        text.push_str(&format!(
+            " Shrinking leaves a median of {:.0} steps, and takes one of {:.0} CPU-seconds.",
+            median(shrunk.iter().map(|(steps, _)| *steps as f64)),
+            median(shrunk.iter().map(|(_, seconds)| *seconds)),
+        ));
+    }
+    text
+}
+
+fn median(values: impl Iterator<Item = f64>) -> f64 {
+    let mut values: Vec<f64> = values.collect();
+    values.sort_by(f64::total_cmp);
+    values.get(values.len() / 2).copied().unwrap_or_default()
+}

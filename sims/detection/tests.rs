@@ -1,0 +1,72 @@
+//! Tests the benchmark's parts, and that each bug still fits the code.
+
+use std::path::Path;
+
+use crate::bug::{Bug, bugs, planted};
+use crate::copy::changed_files;
+use crate::program::{self, Find, Run, Seed};
+use crate::search::{Hit, Search};
+use crate::table::{HEAD, Row};
+
+fn bug(table: &str) -> Bug {
+    let bug = toml::from_str(&format!("story = \"\"\nfile = \"f.rs\"\n{table}")).unwrap();
+    Bug { name: "it".into(), ..bug }
+}
+
+/// After a change of the code, write the new code into the bug's `right`.
+#[test]
+fn every_bug_fits_the_code() {
+    let here = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let bugs = bugs(&here.join("bugs")).unwrap_or_else(|problem| panic!("{problem}"));
+    assert!(bugs.len() >= 80);
+    changed_files(&here.join("../.."), &bugs).unwrap_or_else(|problems| panic!("{problems}"));
+}
+
+#[test]
+fn a_bug_takes_the_place_of_its_code_however_that_is_broken_into_lines() {
+    let text = "fn a() { x.min(y) }\nfn b() { x\n    .min(y); }";
+    let value = bug("after = 'fn a('\nright = 'x.min(y)'\nwrong = 'y'");
+    let effect = bug("right = 'x.min(y);'\nwrong = ''\nwhen = 'x > y'");
+    assert_eq!(
+        planted(text, &[&effect, &value]).unwrap().replace("::retrial_types::planted::", ""),
+        "fn a() { choose(\"it\", x.min(y), y) }\n\
+         fn b() { if (x > y) && strikes(\"it\") {  } else { x\n    .min(y); } }"
+    );
+    let twice = bug("right = 'x.min(y)'\nwrong = 'y'");
+    assert_eq!(planted(text, &[&twice]).unwrap_err(), "it: f.rs has `x.min(y)` 2 times, not once");
+    assert!(planted(text, &[&value, &value]).unwrap_err().contains("overlaps"));
+}
+
+#[test]
+fn a_run_is_read_from_what_the_hunt_and_its_shell_print() {
+    let out = r#"{"summary":{"trials":2,"found":[{"find":{"anomaly":{"violated":["no-skip","resent"]},"what":"gone"}}]}}
+{"steps":3}
+0m0.00s 0m0.00s
+1m1.50s 0m0.25s"#;
+    let run = program::read(out, "reached the place of it\n");
+    let find =
+        Find { checker: "no-skip".into(), cause: Some("resent".into()), what: "gone".into() };
+    let places = ["it".to_owned()].into();
+    assert_eq!(run, Run { trials: 2, seconds: 61.75, places, find: Some(find), steps: Some(3) });
+    assert_eq!(program::read("0m30s 0m0s", "Killed").find.unwrap().checker, "no-end");
+}
+
+#[test]
+fn a_bug_that_takes_several_times_the_trials_fails() {
+    let find =
+        Find { checker: "no-skip".into(), cause: Some("resent".into()), what: String::new() };
+    let seed = Seed { ground: "delivery".into(), number: 0 };
+    let row = |trials, hits| {
+        let hit = Hit { seed: seed.clone(), find: find.clone(), trials, seconds: 1.0 };
+        let search = Search { trials, seconds: 1.0, hits: vec![hit; hits] };
+        Row { name: "it".into(), search, causes: Some(Vec::new()), ..Row::default() }
+    };
+    let kept = format!("{HEAD}\n{}\n", row(300, 3));
+    assert_eq!(row(1_500, 3).has_become_harder(&kept), None);
+    assert!(row(1_600, 3).has_become_harder(&kept).is_some());
+    assert!(row(2_000, 0).has_become_harder(&kept).is_some());
+    assert_eq!(row(2_000, 0).has_become_harder(&row(2_000, 0).to_string()), None);
+    assert!(row(300, 3).has_become_harder("").unwrap().contains("no kept result"));
+    let right = Row { causes: Some(vec!["resent".into()]), ..row(300, 3) };
+    assert!(row(300, 3).has_become_harder(&right.to_string()).unwrap().contains("wrong cause"));
+}
