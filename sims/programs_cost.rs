@@ -83,7 +83,7 @@ fn run(file: &Path, options: &[&str]) -> io::Result<Cost> {
         .arg(file)
         .stdout(Stdio::null())
         .spawn()?;
-    // The system tells of an ended process until its parent has taken its exit code.
+    // Linux keeps the CPU times of an ended process in /proc until its parent reads the exit code.
     waitid(WaitId::Pid(Pid::from_child(&retrial)), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT)?;
     let status = fs::read_to_string(format!("/proc/{}/stat", retrial.id()))?;
     if !retrial.wait()?.success() {
