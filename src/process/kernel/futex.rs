@@ -38,7 +38,7 @@ impl Place {
 /// A thread waits at this place for somebody who wakes one of these bits.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Futex {
-    place: Place,
+    pub place: Place,
     bits: u32,
     /// Counts the waits of the program, because the first to come is the first to be woken.
     turn: u64,

@@ -22,6 +22,7 @@ use crate::{
     files,
     futex::Futex,
     processes::{Birth, FIRST_NUMBER},
+    quiet::may_be_quiet,
     signals::Alarm,
     status::{self, OwnFiles},
     time::{CALL, LocalClock},
@@ -37,7 +38,7 @@ pub(crate) const LARGEST_FOLDER: u64 = 2 << 30;
 const CALLS_BETWEEN_LOOKS: u64 = 200_000;
 
 /// How many free calls a thread may make in one turn. One that waits for a file must let time pass, and the others run.
-const FREE_CALLS: u64 = 1_000;
+pub(crate) const FREE_CALLS: u64 = 1_000;
 
 /// How often a computing program is looked at, in real time.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -413,7 +414,11 @@ impl Kernel {
         let mut has_run = false;
         while self.exit.is_none() && self.is_running() {
             has_run = true;
-            match self.supervisor.next(LOOK_EVERY)? {
+            let happening = self.supervisor.next(LOOK_EVERY)?;
+            if happening.is_some() {
+                self.note_quiet_calls();
+            }
+            match happening {
                 Some(Happening::Called(call)) if self.keeps_turn(&call) => {
                     self.answer_at_once(&call)?
                 }
@@ -443,7 +448,9 @@ impl Kernel {
             self.clock.now += FREE_CALLS * CALL;
         }
         self.supervisor.shorten(self.thread().process, call);
-        match self.answer(call) {
+        let reply = self.answer(call);
+        self.allow_quiet_calls();
+        match reply {
             Ok(Reply::Value(value)) => self.supervisor.answer(call, value),
             Err(Errno(error)) => self.supervisor.answer(call, -i64::from(error)),
             Ok(Reply::Run) => self.supervisor.let_run(call),
@@ -502,6 +509,9 @@ impl Kernel {
     fn answer_calls(&mut self) {
         for index in 0..self.threads.len() {
             if let ThreadState::Called(call) = self.threads[index].state {
+                if may_be_quiet(&call) {
+                    self.supervisor.shorten(self.threads[index].process, &call);
+                }
                 self.answer_call(index, call);
             }
         }
@@ -571,6 +581,7 @@ impl Kernel {
         let runs_alone = matches!(reply, Reply::Value(_) | Reply::Run);
         self.supervisor.set_free_calls(if runs_alone { FREE_CALLS } else { 0 });
         self.supervisor.set_process_number(self.process().number);
+        self.allow_quiet_calls();
         match reply {
             Reply::Value(value) => self.supervisor.answer(&call, value)?,
             Reply::Run => self.supervisor.let_run(&call)?,
@@ -594,14 +605,18 @@ impl Kernel {
         if self.news {
             return Poll::Ready(());
         }
+        // Everything that a thread waits for has registered the waker when its call was answered.
+        self.pause_until(self.next_deadline().unwrap_or(u64::MAX))
+    }
+
+    /// Returns when the next wait, timer or alarm ends.
+    pub fn next_deadline(&self) -> Option<u64> {
         let deadlines = self.threads.iter().filter_map(|thread| match &thread.state {
             ThreadState::Waiting(_, wait) => wait.deadline,
             _ => None,
         });
         let alarms = self.alarms.iter().map(|alarm| alarm.deadline);
-        let deadline = deadlines.chain(self.objects.next_timer()).chain(alarms).min();
-        // Everything that a thread waits for has registered the waker when its call was answered.
-        self.pause_until(deadline.unwrap_or(u64::MAX))
+        deadlines.chain(self.objects.next_timer()).chain(alarms).min()
     }
 
     /// Lets the world's time go on until `time` on this machine's clock.

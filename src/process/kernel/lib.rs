@@ -17,10 +17,12 @@
 //! |---|---|
 //! | `run` | starts a program; `elsewhere` says that only Linux can |
 //! | `warden` | ends it if this process is killed |
+//! | `meter` | measures what it costs this process |
 //! | `calls` | the table of all calls: who answers which |
 //! | `kernel` | processes and threads, and whose turn it is |
 //! | `processes`, `signals` | `clone`, `execve`, `exit`, `wait4`; `kill` |
 //! | `futex`, `time` | waiting for another thread, or for a time |
+//! | `quiet` | the calls that a process may answer itself while its other threads wait |
 //! | `descriptors` | what a process has open |
 //! | `streams`, `polling` | `read` and `write`; `poll`, `select` and `epoll` |
 //! | `sockets`, `tcp`, `udp` | the network |
@@ -40,8 +42,10 @@ cfg_if::cfg_if! {
         mod futex;
         mod kernel;
         mod memory;
+        mod meter;
         mod polling;
         mod processes;
+        mod quiet;
         mod run;
         mod signals;
         mod sockets;

@@ -8,7 +8,7 @@ use std::{
 
 use retrial_env::{BoxFuture, Env};
 
-use crate::{Ending, Names, Observer, Program, kernel::Kernel};
+use crate::{Ending, Names, Observer, Program, kernel::Kernel, meter::metered};
 
 /// Runs a program until it ends. Dropping the future kills it. When `farewell` completes, the program is asked to end, by
 /// SIGTERM.
@@ -19,13 +19,16 @@ pub async fn run(
     observer: Arc<dyn Observer>,
     farewell: BoxFuture<'static, ()>,
 ) -> Ending {
-    match Kernel::start(env.clone(), program, names, observer, farewell) {
-        Ok(kernel) => kernel.await,
-        Err(error) => {
-            let file = program.file.display();
-            Ending::Failed(format!("{file} could not be started: {error}"))
+    metered(async {
+        match Kernel::start(env.clone(), program, names, observer, farewell) {
+            Ok(kernel) => kernel.await,
+            Err(error) => {
+                let file = program.file.display();
+                Ending::Failed(format!("{file} could not be started: {error}"))
+            }
         }
-    }
+    })
+    .await
 }
 
 impl Program {

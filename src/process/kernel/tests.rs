@@ -302,6 +302,80 @@ else:
     assert_eq!(run_python(1, script).printed, expected);
 }
 
+/// Makes a call 6,000 times while another thread sleeps again and again, and prints the clocks of both.
+fn beside_a_sleeper(arguments: &str) -> Ran {
+    let script = format!(
+        "
+import ctypes, os, threading, time
+call = ctypes.PyDLL(None).syscall
+word = ctypes.byref(ctypes.c_int())
+def sleep():
+    for _ in range(50):
+        time.sleep(0.0007)
+        print(time.monotonic_ns())
+threading.Thread(target=sleep).start()
+for count in range(6000):
+    call({arguments})
+    if count % 7 == 0:
+        time.monotonic(), os.getpid()
+print(time.monotonic_ns(), time.thread_time_ns())
+"
+    );
+    let ran = run_python(1, &script);
+    assert_eq!((&ran.ending, ran.printed.lines().count()), (&Ending::Exited(0), 51), "{ran:?}");
+    ran
+}
+
+#[test]
+fn a_quiet_call_takes_the_time_of_a_held_one() {
+    let held = beside_a_sleeper(&libc::SYS_getppid.to_string());
+    assert_eq!(beside_a_sleeper(&libc::SYS_gettid.to_string()), held);
+    let wake = libc::FUTEX_WAKE | libc::FUTEX_PRIVATE_FLAG;
+    assert_eq!(beside_a_sleeper(&format!("{}, word, {wake}, 1", libc::SYS_futex)), held);
+}
+
+#[test]
+fn the_shortcut_knows_each_thread_and_where_it_waits() {
+    let script = format!(
+        "
+import ctypes, threading, time
+call = ctypes.CDLL(None).syscall
+words = [ctypes.byref(ctypes.c_int()) for _ in range(4)]
+def wait(word):
+    print(call({futex}, word, {wait}, 0, None), {{threading.get_native_id() for _ in range(9)}})
+for word in words[1:]:
+    threading.Thread(target=wait, args=[word]).start()
+woken = []
+for word in words:
+    time.sleep(1)
+    woken.append(call({futex}, word, {wake}, 1))
+time.sleep(1)
+print(woken, threading.get_native_id())
+",
+        futex = libc::SYS_futex,
+        wait = libc::FUTEX_WAIT | libc::FUTEX_PRIVATE_FLAG,
+        wake = libc::FUTEX_WAKE | libc::FUTEX_PRIVATE_FLAG,
+    );
+    assert_eq!(run_python(1, &script).printed, "0 {101}\n0 {102}\n0 {103}\n[0, 1, 1, 1] 100\n");
+}
+
+#[test]
+fn a_sleep_as_in_go_has_the_slack_of_linux() {
+    let script = format!(
+        "
+import ctypes, time
+call = ctypes.PyDLL(None).syscall
+start = time.monotonic()
+for _ in range(100):
+    call({}, (ctypes.c_long * 2)(0, 20_000), None)
+print(round((time.monotonic() - start) * 1000))
+",
+        libc::SYS_nanosleep
+    );
+    // Each takes 20 µs, 50 µs of slack, and the 5 µs of any call.
+    assert_eq!(run_python(1, &script).printed, "8\n");
+}
+
 #[test]
 fn nothing_under_proc_tells_of_this_computer() {
     let ran = run_program(1, "cat", &["/proc/self/io", "/proc/1/stat", "/proc/self/mountinfo"]);

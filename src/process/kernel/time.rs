@@ -27,6 +27,10 @@ const CALLS_OF_A_LOOP: u64 = 4_000;
 /// The most that a call in such a loop takes, as a multiple of [`CALL`].
 const SLOWEST: u64 = 20;
 
+/// Linux lets a sleep last this much longer, so that it can end several at once (its timer slack). The monitor thread of
+/// Go sleeps for 20 µs again and again, and would wake three times as often as on Linux without it.
+const SLACK: u64 = 50_000;
+
 /// How long the machine has been on at the beginning of its world. Programs take a clock near zero for "never".
 const UPTIME: u64 = 864_000_000_000_000;
 
@@ -50,14 +54,34 @@ impl LocalClock {
         time.saturating_sub(UPTIME)
     }
 
+    /// Returns a time on the clock of `env` as one on the program's monotonic clock.
+    pub fn for_program(time: u64) -> u64 {
+        time + UPTIME
+    }
+
+    /// Returns how long the next call takes.
+    pub fn call_time(&self) -> u64 {
+        CALL * ((self.calls + 1) / CALLS_OF_A_LOOP + 1).min(SLOWEST)
+    }
+
+    /// Returns the time up to which all calls take as long as the next one, and the world need not catch up.
+    pub fn steady_until(&self, clock: &dyn Clock) -> u64 {
+        let alike = CALLS_OF_A_LOOP - (self.calls + 1) % CALLS_OF_A_LOOP;
+        (self.now + alike * self.call_time()).min(clock.now().as_nanos() + LEAD)
+    }
+
     /// Notes that the program has reached this time by looking at clocks, and then made a call. Returns how long all of it
     /// took.
     pub fn worked_until(&mut self, reached: u64) -> u64 {
-        let before = self.now;
-        self.calls += 1;
-        let slowness = (self.calls / CALLS_OF_A_LOOP + 1).min(SLOWEST);
-        self.now = self.now.max(reached) + CALL * slowness;
-        self.now - before
+        self.called_until(self.now.max(reached) + self.call_time(), 1)
+    }
+
+    /// Notes so many calls, of which the last has ended at this time. Returns how much time has passed.
+    pub fn called_until(&mut self, ended: u64, calls: u64) -> u64 {
+        let passed = ended.saturating_sub(self.now);
+        self.calls += calls;
+        self.now += passed;
+        passed
     }
 
     /// Returns the time for which the world has to wait, if the machine is too far ahead of it.
@@ -77,7 +101,11 @@ impl LocalClock {
 
     /// Returns what the program's clocks show.
     pub fn page(&self, clock: &dyn Clock) -> ClockPage {
-        ClockPage { monotonic: self.now + UPTIME, wall_ahead: self.wall_ahead(clock), step: LOOK }
+        ClockPage {
+            monotonic: Self::for_program(self.now),
+            wall_ahead: self.wall_ahead(clock),
+            step: LOOK,
+        }
     }
 
     fn wall_ahead(&self, clock: &dyn Clock) -> u64 {
@@ -157,8 +185,9 @@ impl Kernel {
         Ok(Reply::Value(0))
     }
 
+    /// Go sleeps with this call. glibc takes `clock_nanosleep`, which ends on time, as Linux may.
     pub fn nanosleep(&mut self, call: &Call) -> Result<Reply, Errno> {
-        let time = self.read_time(call.arguments[0])?;
+        let time = self.read_time(call.arguments[0])?.saturating_add(SLACK);
         Ok(self.sleep_until(self.clock.now.saturating_add(time)))
     }
 

@@ -7,7 +7,8 @@
 //! Clocks are read without a system call: the kernel maps functions for that, the vDSO, into each process. They are
 //! replaced at `execve` by functions that read a page of memory, which the supervisor writes (`clock`).
 //!
-//! A held call costs two switches between processes. A process answers its most frequent calls itself (`shortcut`).
+//! A held call costs two switches between processes. A process answers its most frequent calls itself (`shortcut`,
+//! `quiet`).
 //!
 //! **This is the only crate with unsafe code**, because the kernel's interfaces for this have no safe form in a library.
 //! It knows nothing of virtual time, and decides nothing.
@@ -21,6 +22,7 @@ mod image;
 mod launch;
 mod memory;
 mod pages;
+mod quiet;
 mod registers;
 mod shortcut;
 mod supervisor;
@@ -30,6 +32,7 @@ mod tests;
 pub use clock::ClockPage;
 pub use filter::{Filter, Rule};
 pub use launch::Launch;
+pub use quiet::{Quiet, QuietCalls};
 pub use shortcut::Foreign;
 pub use supervisor::{Call, Exit, Happening, Supervisor};
 

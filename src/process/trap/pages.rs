@@ -25,10 +25,21 @@ pub(crate) enum Number {
     FreeCalls,
     Process,
     ForeignBefore,
+    QuietUntil,
+    CallTime,
+    Thread,
+    FreeCallsOfTurn,
+    QuietCalls,
+    QuietEnded,
+    /// How many addresses of futexes follow.
+    Awaited,
 }
 
-/// How many numbers the first page has room for.
-pub(crate) const NUMBERS: usize = 8;
+/// How many addresses of futexes there is room for.
+pub(crate) const AWAITED: usize = 128;
+
+/// How many numbers the first page has.
+pub(crate) const NUMBERS: usize = Number::Awaited as usize + 1 + AWAITED;
 
 #[derive(Debug)]
 pub(crate) struct Pages {
@@ -76,6 +87,15 @@ impl Pages {
 
     pub fn set(&self, number: Number, value: u64) {
         self.numbers()[number as usize].store(value, Ordering::Relaxed);
+    }
+
+    /// Sets [`Number::Awaited`], and the addresses behind it.
+    pub fn set_awaited(&self, addresses: &[u64]) {
+        self.set(Number::Awaited, addresses.len() as u64);
+        let places = &self.numbers()[Number::Awaited as usize + 1..][..addresses.len()];
+        for (place, address) in places.iter().zip(addresses) {
+            place.store(*address, Ordering::Relaxed);
+        }
     }
 }
 

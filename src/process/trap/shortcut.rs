@@ -3,8 +3,8 @@
 //! An interpreter looks at thousands of files when it starts. The filter cannot read a path, so it holds all of these
 //! calls, although the supervisor only lets most of them run. So the supervisor changes the code that has made such a
 //! call: the instruction before it, which loads the call's number, becomes a jump to the shortcut. The shortcut carries out
-//! a call about a [`Foreign`] file, with a mark that the filter lets through, and it answers `getpid`. With any other call
-//! it returns to the program's own instruction, which is held as always.
+//! a call about a [`Foreign`] file, with a mark that the filter lets through, and it answers `getpid` and the
+//! [`quiet`](crate::quiet) calls. With any other call it returns to the program's own instruction, which is held as always.
 //!
 //! A program gets the same answers without the shortcut, only later. That is so on ARM, for code of another form or far
 //! from the shared pages, and where the kernel forbids the change.
@@ -39,6 +39,15 @@ const LOAD: u8 = 0xb8;
 const JUMP: u8 = 0xe9;
 const INSTRUCTION_BYTES: u64 = 5;
 
+/// `mov r9, [rsp + 8]`: the instruction before the call in glibc's function `syscall`, which takes any number.
+const LOAD_SIXTH: Instruction = [0x4c, 0x8b, 0x4c, 0x24, 0x08];
+
+/// The calls that the shortcut answers without the system.
+const ANSWERED: [i64; 3] = [libc::SYS_getpid, libc::SYS_gettid, libc::SYS_futex];
+
+/// An instruction that a jump can replace.
+type Instruction = [u8; INSTRUCTION_BYTES as usize];
+
 /// The files about which the supervisor has nothing to say: it would let each call run that opens one or asks for its
 /// status.
 pub struct Foreign<'a> {
@@ -60,8 +69,8 @@ pub(crate) struct Site {
 #[derive(Debug, Default)]
 pub(crate) struct Shortcuts {
     processes: BTreeMap<Pid, Loaded>,
-    /// The call of each entry. Processes share them.
-    entries: Vec<Site>,
+    /// The address and the instruction that each entry replaces. Processes share them.
+    entries: Vec<(u64, Instruction)>,
 }
 
 /// A process that has loaded a program. Its children keep the changes, and get no further ones.
@@ -90,7 +99,7 @@ impl Shortcuts {
             list.extend(path.as_os_str().as_bytes().iter().take(LONGEST_EXCEPTION));
             list.push(0);
         }
-        assert!(EXCEPTIONS + list.len() < PAGE, "a page has room for 15 exceptions");
+        assert!(EXCEPTIONS + list.len() < PAGE, "a page has room for 11 exceptions");
         pages.set(Number::ForeignBefore, foreign.before);
         pages.write(EXCEPTIONS, &list)?;
         pages.write(SHORTCUT, code())
@@ -99,25 +108,27 @@ impl Shortcuts {
     /// Lets a call take the shortcut from now on, where that is possible.
     pub fn add(&mut self, pages: &Pages, process: Pid, site: Site) -> Option<()> {
         let number = i64::from(site.number);
-        let is_known = ON_FILES.contains(&number) || number == libc::SYS_getpid;
+        let is_known = ON_FILES.contains(&number) || ANSWERED.contains(&number);
         let loaded = self.processes.get_mut(&process)?;
         if !(cfg!(target_arch = "x86_64") && is_known && loaded.seen.insert(site.behind)) {
             return None;
         }
         let load = [&[LOAD][..], &site.number.to_le_bytes()].concat();
         let at = site.behind - SYSTEM_CALL.len() as u64 - INSTRUCTION_BYTES;
-        let mut found = [0; INSTRUCTION_BYTES as usize];
-        memory::read(process, at, &mut found).ok().filter(|_| *load == found)?;
-        let known = self.entries.iter().position(|entry| *entry == site);
+        let mut found = Instruction::default();
+        memory::read(process, at, &mut found)
+            .ok()
+            .filter(|_| *load == found || LOAD_SIXTH == found)?;
+        let known = self.entries.iter().position(|entry| *entry == (at, found));
         let index = known.unwrap_or(self.entries.len());
         let entry = Some(ENTRIES + index * ENTRY_BYTES).filter(|entry| *entry < 2 * PAGE)?;
         let to_entry = jump(at, loaded.pages + entry as u64)?;
         if known.is_none() {
-            // mov eax, number; movabs rcx, behind; jmp shortcut. A system call changes rcx anyway.
-            let mut code = [&load[..], &[0x48, 0xb9], &site.behind.to_le_bytes()].concat();
+            // The instruction; movabs rcx, behind; jmp shortcut. A system call changes rcx anyway.
+            let mut code = [&found[..], &[0x48, 0xb9], &site.behind.to_le_bytes()].concat();
             code.extend(jump((entry + code.len()) as u64, SHORTCUT as u64)?);
             pages.write(entry, &code).ok()?;
-            self.entries.push(site);
+            self.entries.push((at, found));
         }
         // Through this file the process gets a copy of the page, as for a debugger's breakpoint.
         let memory = OpenOptions::new().write(true).open(format!("/proc/{process}/mem")).ok()?;
@@ -147,10 +158,44 @@ core::arch::global_asm!(
     "    jbe .Lhold",
     "    cmp eax, {fstat}",
     "    je .Lby_status",
+    "    cmp eax, {openat}",
+    "    je .Lby_path",
+    "    cmp eax, {fstatat}",
+    "    je .Lby_path",
+    "    cmp eax, {futex}",
+    "    je .Lfutex",
+    "    mov r11, [r8 + {thread}]",
+    "    cmp eax, {gettid}",
+    "    je .Lquiet",
     "    cmp eax, {getpid}",
-    "    jne .Lby_path",
+    "    jne .Lhold",
     "    mov rax, [r8 + {process}]",
     "    jmp .Ldone",
+    // The address is in rdi. If no thread waits there, r11 counts down to the answer.
+    ".Lfutex:",
+    "    cmp esi, {wake}",
+    "    jne .Lhold",
+    "    mov r11, [r8 + {awaited}]",
+    ".Lnext_address:",
+    "    test r11, r11",
+    "    jz .Lquiet",
+    "    cmp rdi, [r8 + {awaited} + 8 * r11]",
+    "    je .Lhold",
+    "    dec r11",
+    "    jmp .Lnext_address",
+    // The answer is in r11.
+    ".Lquiet:",
+    "    mov rcx, [r8 + {monotonic}]",
+    "    add rcx, [r8 + {call_time}]",
+    "    cmp rcx, [r8 + {quiet_until}]",
+    "    jae .Lhold",
+    "    mov [r8 + {monotonic}], rcx",
+    "    mov [r8 + {quiet_ended}], rcx",
+    "    inc qword ptr [r8 + {quiet_calls}]",
+    "    mov rcx, [r8 + {free_calls_of_turn}]",
+    "    mov [r8 + {free_calls}], rcx",
+    "    mov [rsp + 16], r11",
+    "    jmp .Lreturn",
     // The path is in rsi.
     ".Lby_path:",
     "    cmp edi, {working_directory}",
@@ -226,9 +271,21 @@ core::arch::global_asm!(
     free_calls = const 8 * Number::FreeCalls as usize,
     process = const 8 * Number::Process as usize,
     before = const 8 * Number::ForeignBefore as usize,
+    monotonic = const 8 * Number::Monotonic as usize,
+    quiet_until = const 8 * Number::QuietUntil as usize,
+    call_time = const 8 * Number::CallTime as usize,
+    thread = const 8 * Number::Thread as usize,
+    free_calls_of_turn = const 8 * Number::FreeCallsOfTurn as usize,
+    quiet_calls = const 8 * Number::QuietCalls as usize,
+    quiet_ended = const 8 * Number::QuietEnded as usize,
+    awaited = const 8 * Number::Awaited as usize,
     mark = const crate::filter::MARK,
     call_bytes = const SYSTEM_CALL.len(),
     fstat = const libc::SYS_fstat,
+    fstatat = const libc::SYS_newfstatat,
+    futex = const libc::SYS_futex,
+    wake = const libc::FUTEX_WAKE | libc::FUTEX_PRIVATE_FLAG,
+    gettid = const libc::SYS_gettid,
     getpid = const libc::SYS_getpid,
     openat = const libc::SYS_openat,
     working_directory = const libc::AT_FDCWD,

@@ -9,7 +9,7 @@ use std::{
 };
 
 use crate::{
-    ClockPage, Launch, Pid, clock, image,
+    ClockPage, Launch, Pid, Quiet, QuietCalls, clock, image,
     launch::{Launched, handle_of, kill, open_null},
     memory,
     pages::{Number, PAGE, Pages},
@@ -110,9 +110,9 @@ impl Supervisor {
         if let Some(call) = self.early.pop_front() {
             return Ok(Some(Happening::Called(call)));
         }
+        let mut watched = vec![polled(&self.listener)];
+        watched.extend(self.processes.values().map(polled));
         loop {
-            let mut watched = vec![polled(&self.listener)];
-            watched.extend(self.processes.values().map(polled));
             let timeout = i32::try_from(patience.as_millis()).unwrap_or(i32::MAX);
             // SAFETY: the kernel changes only the elements of a live vector.
             let ready = unsafe { libc::poll(watched.as_mut_ptr(), watched.len() as u64, timeout) };
@@ -131,6 +131,10 @@ impl Supervisor {
                     return Ok(Some(Happening::Called(call)));
                 }
                 continue;
+            }
+            // The listener hangs up a while before the last process has ended. `poll` skips a negative descriptor.
+            if watched[0].revents & libc::POLLHUP != 0 {
+                watched[0].fd = -1;
             }
             let ended = watched[1..].iter().position(|process| process.revents != 0);
             let ended = ended.and_then(|index| self.processes.keys().nth(index).copied());
@@ -338,6 +342,16 @@ impl Supervisor {
     /// Sets the shortcut's answer to `getpid`.
     pub fn set_process_number(&self, number: i32) {
         self.pages.set(Number::Process, number as u64);
+    }
+
+    /// Lets the thread that goes on answer its quiet calls itself, while it has free calls. `None` forbids it.
+    pub fn set_quiet(&self, terms: Option<Quiet>) {
+        Quiet::write(terms, &self.pages);
+    }
+
+    /// Returns the quiet calls that were not held since the last look.
+    pub fn take_quiet_calls(&self) -> Option<QuietCalls> {
+        QuietCalls::take(&self.pages)
     }
 
     /// Waits until an ended thread has left: the kernel then clears the number at this address.

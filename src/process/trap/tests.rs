@@ -2,7 +2,7 @@
 
 use std::{ffi::OsString, path::Path, time::Duration};
 
-use crate::{Call, ClockPage, Exit, Filter, Foreign, Happening, Launch, Rule, Supervisor};
+use crate::{Call, ClockPage, Exit, Filter, Foreign, Happening, Launch, Quiet, Rule, Supervisor};
 
 const FIRST_KEPT: u32 = 600;
 
@@ -138,4 +138,45 @@ fn a_process_looks_at_foreign_files_itself_while_it_has_free_calls() {
     for path in ["/dev/null", "missing"] {
         assert_eq!(held_looks(path, &by_age, 1000), 100, "{path}");
     }
+}
+
+/// Lets Perl make a call a hundred times, and returns how many of these calls were held, and how many were quiet.
+fn held_and_quiet(number: i64, arguments: &str, terms: Option<Quiet>) -> (u64, u64) {
+    let script = format!("syscall({number}, {arguments}) for 1..100");
+    let mut perl = start("/usr/bin/perl", &["-e", &script], &[number]);
+    let process = perl.first();
+    perl.set_foreign(&Foreign { except: &[], before: 0 }).unwrap();
+    let call = next_call(&mut perl).unwrap();
+    assert!(perl.load(&call, process, [0; 16]).unwrap());
+    perl.set_free_calls(2);
+    perl.set_quiet(terms);
+    let mut held = 0;
+    while let Some(call) = next_call(&mut perl) {
+        if call.arguments[0] == 4096 {
+            held += 1;
+            perl.shorten(process, &call);
+        }
+        perl.let_run(&call).unwrap();
+    }
+    (held, perl.take_quiet_calls().map_or(0, |calls| calls.count))
+}
+
+#[test]
+#[cfg_attr(not(target_arch = "x86_64"), ignore = "there is no shortcut")]
+fn a_process_answers_quiet_calls_itself_on_the_terms_that_it_is_given() {
+    let terms = Quiet { until: 1000, call_time: 10, thread: 7, free_calls: 2, awaited: &[8, 12] };
+    let gettid = |terms| held_and_quiet(libc::SYS_gettid, "4096", terms);
+    assert_eq!(gettid(Some(terms)), (1, 99));
+    assert_eq!(gettid(Some(Quiet { until: 300, ..terms })), (71, 29));
+    assert_eq!(gettid(None), (100, 0));
+    let futex = |operation: i32, awaited| {
+        let arguments = format!("4096, {operation}, 1");
+        held_and_quiet(libc::SYS_futex, &arguments, Some(Quiet { awaited, ..terms }))
+    };
+    let wake = libc::FUTEX_WAKE | libc::FUTEX_PRIVATE_FLAG;
+    assert_eq!(futex(wake, &[8, 12]), (1, 99));
+    for awaited in [&[4096, 8][..], &[8, 4096], &[8; 1000]] {
+        assert_eq!(futex(wake, awaited), (100, 0));
+    }
+    assert_eq!(futex(libc::FUTEX_WAKE, &[]), (100, 0));
 }
