@@ -1,7 +1,11 @@
-//! `cargo bench --bench programs [-- FILE...]`: what the simulation adds to the CPU time of real programs.
+//! `cargo bench --bench programs [-- [--variant=ID] FILE...]`: what the simulation adds to the CPU time of real programs.
 //!
-//! A scenario runs in virtual time and in real time, in turns. In virtual time all of the run counts: the programs, their
-//! held calls, the brokers, the checkers and the start of `retrial`. In real time only the programs count.
+//! A scenario runs in virtual time and in real time, in turns. In real time only the programs count. Two parts of the
+//! virtual run are set against that:
+//!
+//! - The programs with their held calls: their own time, and the time that `retrial` spends on them
+//!   (`process/kernel/meter.rs`).
+//! - The whole trial. It also has the brokers, the simulated clients, the checkers, the report and the start of `retrial`.
 //!
 //! Without files it takes the examples, as far as they are prepared (`examples/README.md`). Real time takes long: up to
 //! eight minutes for each example.
@@ -24,6 +28,8 @@ const TICK: f64 = 0.01;
 /// The CPU time of one run, in seconds.
 struct Cost {
     retrial: f64,
+    /// The part of `retrial` that starts the programs, answers their calls and ends them; 0 in real time.
+    serving: f64,
     programs: f64,
 }
 
@@ -33,8 +39,8 @@ fn main() -> io::Result<()> {
     if files.is_empty() {
         files = examples()?;
     }
-    println!("| scenario | programs alone | virtual run | of that, `retrial` | ratio |");
-    println!("|---|---|---|---|---|");
+    println!("| scenario | programs alone | with held calls | ratio | whole trial | ratio |");
+    println!("|---|---|---|---|---|---|");
     for file in files {
         let name = file.parent().and_then(Path::file_name).unwrap_or_default().display();
         match compare(&file) {
@@ -65,8 +71,12 @@ fn compare(file: &Path) -> io::Result<String> {
     }
     let alone = median(&real, |cost| cost.programs);
     let whole = median(&simulated, |cost| cost.retrial + cost.programs);
-    let retrial = median(&simulated, |cost| cost.retrial);
-    Ok(format!("{alone:.2} s | {whole:.2} s | {retrial:.2} s | {:.2}", whole / alone))
+    let held = median(&simulated, |cost| cost.serving + cost.programs);
+    if simulated.iter().any(|cost| cost.serving == 0.0) {
+        return Err(io::Error::other("retrial did not log the time that it spent on programs"));
+    }
+    let cells = [held, whole].map(|time| format!("{time:.2} s | {:.2}", time / alone));
+    Ok(format!("{alone:.2} s | {}", cells.join(" | ")))
 }
 
 fn median(costs: &[Cost], part: fn(&Cost) -> f64) -> f64 {
@@ -77,12 +87,18 @@ fn median(costs: &[Cost], part: fn(&Cost) -> f64) -> f64 {
 
 /// Runs one trial of the scenario, which must meet its expectations: a program that fails at once costs nothing.
 fn run(file: &Path, options: &[&str]) -> io::Result<Cost> {
+    let variant = env::args().find(|argument| argument.starts_with("--variant="));
     let mut retrial = Command::new(env!("CARGO_BIN_EXE_retrial"))
-        .args(["run", "--variant", "base", "--seed", "1"])
+        .args(["run", variant.as_deref().unwrap_or("--variant=base"), "--seed", "1"])
         .args(options)
         .arg(file)
+        .envs([("RETRIAL_LOG", "retrial_kernel::meter=debug"), ("NO_COLOR", "1")])
         .stdout(Stdio::null())
+        .stderr(Stdio::piped())
         .spawn()?;
+    let log = io::read_to_string(retrial.stderr.take().expect("it is piped"))?;
+    let logged = log.lines().filter_map(|line| line.split_once("cpu_seconds="));
+    let serving = logged.flat_map(|(_, seconds)| seconds.parse::<f64>()).sum();
     // Linux keeps the CPU times of an ended process in /proc until its parent reads the exit code.
     waitid(WaitId::Pid(Pid::from_child(&retrial)), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT)?;
     let status = fs::read_to_string(format!("/proc/{}/stat", retrial.id()))?;
@@ -94,5 +110,5 @@ fn run(file: &Path, options: &[&str]) -> io::Result<Cost> {
     let ticks: Vec<f64> = fields.skip(11).take(4).flat_map(str::parse).collect();
     // Each of two times was rounded down, by half a tick on average.
     let seconds = |pair: &[f64]| (pair.iter().sum::<f64>() + 1.0) * TICK;
-    Ok(Cost { retrial: seconds(&ticks[..2]), programs: seconds(&ticks[2..]) })
+    Ok(Cost { retrial: seconds(&ticks[..2]), serving, programs: seconds(&ticks[2..]) })
 }
