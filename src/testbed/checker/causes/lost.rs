@@ -36,7 +36,14 @@ pub(crate) fn why_lost(
     let replicas = index.replicas.partition(partition);
     let election = replicas.and_then(|replicas| lost_by_election(replicas, offset, since));
     if let Some(LostByElection { cause, election, why }) = election {
-        return Loss { reason: Reason::new(cause, why), by: Some(election) };
+        // The new leader may have had the record, and lost it to damage.
+        let leader = &index.history.event(election).node;
+        let damage = cut_short(index, partition, offset, since).filter(|loss| {
+            let is_own =
+                loss.by.is_some_and(|by| by < election && index.history.event(by).node == *leader);
+            is_own && loss.reason.cause == Cause::DamagedLog
+        });
+        return damage.unwrap_or(Loss { reason: Reason::new(cause, why), by: Some(election) });
     }
     wiped(index, partition, since)
         .or_else(|| cut_short(index, partition, offset, since))
