@@ -4,7 +4,7 @@
 //! expected fact has to be as expected on both.
 
 use retrial_checker::{Trial, TrialEnd, Verdict, survey};
-use retrial_plan::Expectation;
+use retrial_plan::{Expectation, Guarantee};
 use retrial_types::{SortedMap, SortedSet};
 use serde::Serialize;
 
@@ -63,6 +63,11 @@ fn results(trial: &Trial) -> SortedMap<String, Shown> {
         results.insert(format!("step {}", step + 1), shown);
     }
     for finding in survey(&trial.plan, &trial.history) {
+        // Apache Kafka does not show enough for this guarantee, so only a violation of it is a difference.
+        let holds = matches!(finding.verdict, Verdict::Holds { .. });
+        if finding.guarantee == Guarantee::ProtocolKept && holds {
+            continue;
+        }
         let shown = Shown { kind: kind_of(&finding.verdict), text: finding.actual };
         results.insert(format!("{} of {}", finding.guarantee, finding.of), shown);
     }
@@ -109,6 +114,13 @@ mod tests {
         let mut later = lesson();
         later.history.events.iter_mut().for_each(|event| event.at *= 2);
         assert_eq!(disagreements(&lesson(), &later), []);
+    }
+
+    #[test]
+    fn a_guarantee_that_apache_kafka_cannot_show_is_no_disagreement() {
+        let mut apache = lesson();
+        apache.history.setup.apache_kafka = true;
+        assert_eq!(disagreements(&lesson(), &apache), []);
     }
 
     #[test]
