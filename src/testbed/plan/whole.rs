@@ -108,6 +108,11 @@ pub struct RunPlan {
     /// one. Without it they are those of this project.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub apache_kafka: Option<String>,
+    /// The probability that a thread of a real program in Java loses its processor for some milliseconds, before each
+    /// `synchronized` and each call into `java.util.concurrent`. With 0, and in other languages, threads switch only at
+    /// system calls. It has no effect in real time.
+    #[serde(skip_serializing_if = "is_default")]
+    pub thread_switches: f64,
 }
 
 impl Default for RunPlan {
@@ -119,6 +124,7 @@ impl Default for RunPlan {
             limit: None,
             real_time: false,
             apache_kafka: None,
+            thread_switches: 0.0,
         }
     }
 }

@@ -62,6 +62,7 @@ pub(crate) fn plan(
 
 /// Reports a limit at which the trial would be over too early.
 fn run(plan: &Plan, at: Spot<'_>, found: &mut Findings) {
+    cluster::share("thread-switches", plan.run.thread_switches, at, found);
     let Some(limit) = plan.run.limit else { return };
     let mut messages = Vec::new();
     if let End::At(end) = plan.run.end

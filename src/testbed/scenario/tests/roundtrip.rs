@@ -15,7 +15,7 @@ fn every_scenario_that_is_written_reads_back_as_it_was() {
         let variants = scenario.variants.iter().map(|variant| &variant.plan);
         for plan in variants.chain([&scenario.plan]) {
             let text = to_toml(plan);
-            let again = Scenario::load("x", "again", &text, &[]);
+            let again = Scenario::load("x", &name, &text, &[]);
             let again = again.unwrap_or_else(|problems| panic!("{problems}\n{text}"));
             assert_eq!(again.plan, *plan, "{name}\n{text}");
         }

@@ -1,6 +1,6 @@
 //! Tells what coordinators have decided, from the records that they write into their internal topics.
 //!
-//! A log has the result, and not all of the way there: who joined when, and why a member was removed, is not known.
+//! A log has the result, and not all of the way there: when a new member joined, and why one was removed, is not known.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -23,6 +23,9 @@ use super::{metadata::Metadata, requests::Requests};
 /// The protocol type of consumers.
 const CONSUMER: &str = "consumer";
 
+/// Committed offsets, by group and client.
+type Commits = Vec<(GroupId, Arc<str>, Vec<OffsetReach>)>;
+
 /// The records of one node's coordinators that have no effect yet.
 pub struct Coordinators {
     groups: Arc<Lock<Groups>>,
@@ -34,15 +37,43 @@ pub struct Coordinators {
 #[derive(Default)]
 pub struct Groups {
     /// The last generation of each classic group.
-    generations: SortedMap<GroupId, GroupChange>,
+    generations: SortedMap<GroupId, GroupValue>,
     of_new_protocol: LoggedGroups,
 }
 
 impl Groups {
-    /// Returns the event of a generation, if it is new. The return of a static member writes its group again.
-    fn decided(&mut self, group: GroupId, generation: GroupChange) -> Option<Event> {
-        let before = self.generations.insert(group.clone(), generation.clone());
-        (before.as_ref() != Some(&generation)).then(|| generation.of(group.0))
+    /// Returns the event of a new generation. A group that is written again in its generation shows the static members that
+    /// have come back: they have new ids.
+    fn decided(
+        &mut self,
+        group: GroupId,
+        mut value: GroupValue,
+        names: &Names,
+        requests: &Requests,
+    ) -> Vec<Event> {
+        // Kafka keeps the first host of a static member, even if another machine has taken its place.
+        let known = self.generations.get(&group).map_or(&[][..], |before| &before.members);
+        for member in &mut value.members {
+            let Some(id) = &member.instance_id else { continue };
+            if let Some(same) = known.iter().find(|old| old.member == member.member) {
+                member.client_host = same.client_host.clone();
+            } else if let Some(machine) = requests.instance(group.as_str(), id) {
+                member.client_host = text(machine);
+            }
+        }
+        let decided = generation(&value, names);
+        let before = self.generations.insert(group.clone(), value.clone());
+        let Some(before) = before.filter(|before| generation(before, names) == decided) else {
+            return vec![decided.of(group.0)];
+        };
+        let members = value.members.iter();
+        let returned =
+            members.filter(|it| before.members.iter().all(|old| old.member != it.member));
+        let joins = returned.map(|it| GroupChange::MemberJoined {
+            member: it.member.0.clone(),
+            client: machine(&it.client_host, names),
+        });
+        joins.map(|join| join.of(group.0.clone())).collect()
     }
 
     /// Returns the events of the records that a batch has of groups of the new protocol.
@@ -84,13 +115,15 @@ impl Coordinators {
         }
         let mut events = Vec::new();
         let mut changes: SortedMap<GroupId, Vec<ConsumerRecord>> = SortedMap::new();
-        let mut commits: Vec<(GroupId, Arc<str>, Vec<OffsetReach>)> = Vec::new();
+        let mut commits = Commits::new();
         for record in batch.records().into_iter().flatten().flatten() {
             let Some(key) = record.key else { continue };
             match GroupRecord::decode(key, record.value) {
                 // A new group is written in generation 0, before its first rebalance.
                 Ok(GroupRecord::Group { group, value: Some(value) }) if value.generation.0 > 0 => {
-                    events.extend(self.groups.lock().decided(group, generation(&value, names)));
+                    // The commits before it are those of the members before it.
+                    events.extend(self.committed(batch, std::mem::take(&mut commits)));
+                    events.extend(self.groups.lock().decided(group, value, names, requests));
                 }
                 Ok(GroupRecord::Consumer { group, mut record }) => {
                     if let ConsumerRecord::Member(_, Some(details)) = &mut record {
@@ -116,6 +149,14 @@ impl Coordinators {
             }
         }
         events.extend(self.groups.lock().changed(changes, metadata));
+        events.extend(self.committed(batch, commits));
+        events
+    }
+
+    /// Returns the events of commits that are in this batch.
+    fn committed(&mut self, batch: &Batch, commits: Commits) -> Vec<Event> {
+        let producer = batch.header.producer_id.0;
+        let mut events = Vec::new();
         for (group, client, offsets) in commits {
             if batch.header.attributes.is_transactional() {
                 let by = Arc::clone(&client);

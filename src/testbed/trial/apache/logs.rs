@@ -16,12 +16,12 @@ use retrial_env::{BoxFuture, Disk, File, OpenMode};
 use retrial_types::{Offset, SortedMap, TopicPartition};
 
 use super::{
-    release::copy_folder,
-    settings::{CLUSTER_ID, LOG_DIRECTORY},
+    release::copy_formatted,
+    settings::{LOG_DIRECTORY, META_PROPERTIES},
 };
 
 /// Says on the simulated disk that the directory is formatted. A disk without it was wiped.
-const FORMATTED: &str = "meta.properties";
+const FORMATTED: &str = META_PROPERTIES;
 const LOG: &str = ".log";
 /// In the folder of a partition. A leader writes it when it begins.
 const EPOCHS: &str = "leader-epoch-checkpoint";
@@ -33,8 +33,8 @@ const INDEXES: [&str; 3] = [".index", ".timeindex", ".txnindex"];
 pub enum News {
     /// Batches at its end.
     Grown(TopicPartition, Bytes),
-    /// It was cut.
-    Cut(TopicPartition),
+    /// It was cut by so many bytes.
+    Cut(TopicPartition, u64),
     /// Its first segments are gone, and it begins here now.
     Begins(TopicPartition, Offset),
     /// A segment was replaced by one with fewer records.
@@ -64,30 +64,22 @@ impl Logs {
         folder: &Path,
         formatted: &Path,
         node: i32,
+        start: u32,
         disk: Arc<dyn Disk>,
         lost_power: bool,
     ) -> io::Result<Logs> {
         let directory = folder.join(LOG_DIRECTORY);
         let logs = Logs { directory, disk, segments: SortedMap::new() };
         if !logs.disk.list("")?.iter().any(|name| name == FORMATTED) {
-            logs.format(formatted, node).await?;
+            copy_formatted(formatted, &logs.directory, node, start)?;
+            logs.mark_formatted().await?;
         } else if lost_power {
             logs.restore()?;
         }
         Ok(logs)
     }
 
-    async fn format(&self, formatted: &Path, node: i32) -> io::Result<()> {
-        if self.directory.exists() {
-            fs::remove_dir_all(&self.directory)?;
-        }
-        copy_folder(formatted, &self.directory)?;
-        // The directory's id is a UUID. Any will do that no other has.
-        let directory = format!("cmV0cmlhbC1kaXJlY3R{:02}A", node % 100);
-        let properties = format!(
-            "version=1\ncluster.id={CLUSTER_ID}\nnode.id={node}\ndirectory.id={directory}\n"
-        );
-        fs::write(self.directory.join(FORMATTED), properties)?;
+    async fn mark_formatted(&self) -> io::Result<()> {
         let formatted = self.disk.open(FORMATTED, OpenMode::Create)?;
         formatted.write_at(0, FORMATTED.as_bytes())?;
         formatted.sync().await?;
@@ -140,7 +132,7 @@ impl Logs {
             let segment = self.segments.get_mut(&path).expect("it is there now");
             if now.len() < segment.length {
                 segment.simulated.set_len(now.len())?;
-                news.push(News::Cut(partition));
+                news.push(News::Cut(partition, segment.length - now.len()));
             } else if now.len() > segment.length {
                 let mut new = vec![0; (now.len() - segment.length) as usize];
                 fs::File::open(&real)?.read_exact_at(&mut new, segment.length)?;

@@ -116,8 +116,17 @@ impl Metadata {
 
     /// Returns the name of the topic with this id.
     pub fn topic_of(&self, id: Uuid) -> Option<String> {
+        if id == METADATA_TOPIC_ID {
+            return Some(METADATA_TOPIC.to_owned());
+        }
         let state = self.0.lock();
         state.loaded.image.topic_by_id(id).map(|topic| topic.name.to_string())
+    }
+
+    /// Returns the partition's in-sync replicas.
+    pub fn isr(&self, partition: &TopicPartition) -> Vec<BrokerId> {
+        let state = self.0.lock();
+        state.loaded.image.partition(partition).map(|found| found.isr.clone()).unwrap_or_default()
     }
 
     /// True if the partition has one replica.

@@ -30,6 +30,7 @@ const PROPERTIES: &str = "server.properties";
 /// The nodes of a trial that are those of Apache Kafka.
 pub struct Apache {
     plan: Arc<Plan>,
+    release: Release,
     metadata: Metadata,
     /// `None` until Kafka has answered whether it takes the plan's topics.
     topics: Lock<Option<Result<(), String>>>,
@@ -85,12 +86,12 @@ pub fn add_apache_kafka(
             }),
         );
     }
-    Ok(Apache { plan: Arc::clone(plan), metadata, topics: Lock::default() })
+    Ok(Apache { plan: Arc::clone(plan), release, metadata, topics: Lock::default() })
 }
 
 impl Node {
     async fn run(&self, env: Env, start: u32) -> Exit {
-        let ended = match self.prepare(&env).await {
+        let ended = match self.prepare(&env, start).await {
             Ok((folder, logs)) => self.run_in(&env, start, folder, logs).await,
             Err(error) => Err(format!("it has no folder: {error}")),
         };
@@ -100,14 +101,14 @@ impl Node {
         Exit::Died
     }
 
-    async fn prepare(&self, env: &Env) -> io::Result<(PathBuf, Logs)> {
+    async fn prepare(&self, env: &Env, start: u32) -> io::Result<(PathBuf, Logs)> {
         let folder = self.folders.of_node(&self.name)?;
         fs::write(folder.join(PROPERTIES), &self.settings)?;
         let lost_power = self.machines.lost_power(&self.name);
         let disk = Arc::clone(&env.disk);
         let formatted = self.release.formatted();
         self.machines.keeps_logs_in(&self.name, folder.join(settings::LOG_DIRECTORY));
-        let logs = Logs::open(&folder, &formatted, self.id.0, disk, lost_power).await?;
+        let logs = Logs::open(&folder, &formatted, self.id.0, start, disk, lost_power).await?;
         Ok((folder, logs))
     }
 
@@ -175,6 +176,7 @@ impl Apache {
         }
         let brokers: Vec<Address> = bootstrap(&self.plan);
         let admin = Admin::new(env, &brokers, AdminConfig::default());
+        let [major, _] = self.release.version();
         let topics = self.plan.topics.iter().zip(replicas_of_topics(&self.plan));
         let topics: Vec<NewTopic> = topics
             .map(|((name, topic), replicas)| NewTopic {
@@ -182,7 +184,9 @@ impl Apache {
                 partitions: -1,
                 replication_factor: -1,
                 replicas,
-                settings: settings::of_topic(&topic.config).into_iter().collect(),
+                settings: settings::of_topic(&self.plan, &topic.config, major)
+                    .into_iter()
+                    .collect(),
             })
             .collect();
         let all = (1..=self.plan.cluster.brokers as i32).map(BrokerId);

@@ -1,5 +1,5 @@
 //! Finds a release of Apache Kafka and prepares it, once: its jars, a formatted log directory, and an archive of its
-//! loaded classes, with which a JVM starts in half the time.
+//! classes, with which a JVM starts in less than half the time.
 #![allow(
     clippy::disallowed_methods,
     reason = "a release lies in real files, and is prepared in real time"
@@ -9,28 +9,40 @@ use std::{
     fs, io,
     net::TcpListener,
     path::{Path, PathBuf},
-    process::{Command, Stdio},
-    thread,
-    time::{Duration, Instant},
+    process::Command,
 };
 
-use super::settings::{CLUSTER_ID, LOG_DIRECTORY, to_text};
+use super::settings::{CLUSTER_ID, LOG_DIRECTORY, META_PROPERTIES, of_rehearsal, to_text};
+use crate::programs::java::{JARS, bring, cached_folder, compile, run};
 
 /// The last release whose metadata this project reads. Newer ones can still write it.
 const NEWEST_METADATA: [u32; 2] = [4, 0];
-/// Written when everything is there.
-const READY: &str = "ready";
-const CLASSES: &str = "classes.jsa";
+/// The archive of classes. It is the last thing that a release gets.
+const CLASSES: &str = "rehearsed.jsa";
 const PROPERTIES: &str = "server.properties";
-/// The longest time for the first start of a broker.
-const PATIENCE: Duration = Duration::from_secs(120);
 
-/// The artifacts that Maven brings with all that they need; those without a version have that of the release.
-/// `slf4j-simple` writes the errors of a broker to its standard error.
-const ARTIFACTS: [(&str, &str, &str); 3] = [
-    ("org.apache.kafka", "kafka_2.13", ""),
-    ("org.apache.kafka", "kafka-tools", ""),
-    ("org.slf4j", "slf4j-simple", "1.7.36"),
+/// The options that make a JVM cheap. None of them changes what Kafka does.
+const CHEAP: &[&str] = &[
+    // Small heaps, and one thread for the collector: there may be many JVMs.
+    "-Xms96m",
+    "-Xmn64m",
+    "-Xmx256m",
+    "-Xss512k",
+    "-XX:MetaspaceSize=128m",
+    "-XX:+UseSerialGC",
+    "-XX:-UsePerfData",
+    // One thread with the quick compiler. Threads take turns, so it would come too late if no thread waited for it.
+    "-XX:TieredStopAtLevel=1",
+    "-XX:CICompilerCount=1",
+    "-XX:-UseDynamicNumberOfCompilerThreads",
+    "-Xbatch",
+    // A trial is too short to gain from compiling a method that has run only 200 times.
+    "-XX:Tier3InvocationThreshold=1000",
+    "-XX:Tier3MinInvocationThreshold=500",
+    "-XX:Tier3CompileThreshold=5000",
+    "-XX:Tier3BackEdgeThreshold=10000",
+    "-XX:+UnlockDiagnosticVMOptions",
+    "-XX:-BytecodeVerificationRemote",
 ];
 
 /// A release that is ready to run.
@@ -51,24 +63,26 @@ impl Release {
         if !is_folder && !name.starts_with(|first: char| first.is_ascii_digit()) {
             return Err(format!("{name} is no release like 4.4.0, and no folder"));
         }
-        let folder = cache()?.join(format!("kafka-{}", name.trim_matches('/').replace('/', "-")));
-        let jars = if is_folder { given.join("libs") } else { folder.join("libs") };
         let about = |what: &str, error: io::Error| format!("Apache Kafka {name}: {what}: {error}");
-        fs::create_dir_all(&folder).map_err(|error| about("no folder for it", error))?;
-        let lock =
-            fs::File::create(folder.join("lock")).and_then(|lock| lock.lock().map(|()| lock));
-        let _lock = lock.map_err(|error| about("its folder is in use", error))?;
+        let cached = cached_folder(&format!("kafka-{}", name.trim_matches('/').replace('/', "-")));
+        let (folder, _lock) = cached.map_err(|error| about("no folder for it", error))?;
+        let jars = if is_folder { given } else { &folder }.join(JARS);
         if !is_folder && !jars.is_dir() {
             say(&format!("Maven brings Apache Kafka {name}"));
-            bring(name, &folder, &jars).map_err(|error| about("Maven did not bring it", error))?;
+            let artifacts = [
+                ["org.apache.kafka", "kafka_2.13", name],
+                ["org.apache.kafka", "kafka-tools", name],
+                // It writes the errors of a broker to its standard error.
+                ["org.slf4j", "slf4j-simple", "1.7.36"],
+            ];
+            bring(&artifacts, &folder).map_err(|error| about("Maven did not bring it", error))?;
         }
         let class_path = class_path(&jars).map_err(|error| about("it has no jars", error))?;
         let release = Release { folder, class_path };
-        if !release.folder.join(READY).exists() {
+        if !release.folder.join(CLASSES).exists() {
             say(&format!("Apache Kafka {name} starts for the first time"));
             release.format().map_err(|error| about("it could not format a directory", error))?;
             release.archive_classes().map_err(|error| about("it did not start", error))?;
-            fs::write(release.folder.join(READY), "").map_err(|error| about("not ready", error))?;
         }
         Ok(release)
     }
@@ -88,37 +102,20 @@ impl Release {
     }
 
     fn java(&self, options: &[&str], main: &[&str]) -> Vec<String> {
-        // Small heaps, and one thread for the compiler and one for the collector: there may be many JVMs.
-        let small =
-            ["-Xms96m", "-Xmx256m", "-Xss512k", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
-        let quiet = ["-XX:-UsePerfData"];
         let class_path = ["-cp", &self.class_path];
-        let all = small.iter().chain(&quiet).chain(options).chain(&class_path).chain(main);
+        let all = CHEAP.iter().chain(&class_path).chain(options).chain(main);
         all.map(|argument| (*argument).to_owned()).collect()
     }
 
     /// Returns the release's major and minor number, from a jar's name: kafka_2.13-3.7.2.jar
-    fn version(&self) -> [u32; 2] {
+    pub(super) fn version(&self) -> [u32; 2] {
         let version = self.class_path.split("/kafka_2.13-").nth(1).unwrap_or_default();
         let mut numbers = version.split('.').map_while(|number| number.parse().ok());
         [numbers.next().unwrap_or(u32::MAX), numbers.next().unwrap_or(0)]
     }
 
     fn format(&self) -> io::Result<()> {
-        let port = free_port()?;
-        let controller = free_port()?;
-        let settings = [
-            ("process.roles", "broker,controller".to_owned()),
-            ("node.id", "1".to_owned()),
-            ("controller.quorum.voters", format!("1@127.0.0.1:{controller}")),
-            (
-                "listeners",
-                format!("PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}"),
-            ),
-            ("controller.listener.names", "CONTROLLER".to_owned()),
-            ("log.dirs", LOG_DIRECTORY.to_owned()),
-        ];
-        fs::write(self.folder.join(PROPERTIES), to_text(&settings))?;
+        fs::write(self.folder.join(PROPERTIES), to_text(&of_rehearsal(1, free_ports()?)))?;
         let formatted = self.formatted();
         if formatted.exists() {
             fs::remove_dir_all(formatted)?;
@@ -143,72 +140,32 @@ impl Release {
         run(Command::new("java").args(self.java(&[], &main)).current_dir(&self.folder))
     }
 
-    /// Runs a broker until it serves clients, and lets it write down which classes it has loaded.
+    /// Lets two nodes serve clients in one JVM, and makes an archive of the classes that they have loaded.
     fn archive_classes(&self) -> io::Result<()> {
-        let tried = self.folder.join("tried");
-        fs::create_dir_all(&tried)?;
-        copy_folder(&self.formatted(), &tried.join(LOG_DIRECTORY))?;
-        fs::copy(self.folder.join(PROPERTIES), tried.join(PROPERTIES))?;
-        let archive = format!("-XX:ArchiveClassesAtExit={}", self.folder.join(CLASSES).display());
-        let errors = fs::File::create(tried.join("errors"))?;
-        let mut broker = Command::new("java")
-            .args(self.java(&[&archive], &["kafka.Kafka", PROPERTIES]))
-            .current_dir(&tried)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(errors)
-            .spawn()?;
-        let settings = fs::read_to_string(tried.join(PROPERTIES))?;
-        let port =
-            settings.split("127.0.0.1:").filter_map(|rest| rest.split(',').next()?.parse().ok());
-        let port: u16 = port.last().unwrap_or_default();
-        let began = Instant::now();
-        while std::net::TcpStream::connect(("127.0.0.1", port)).is_err() {
-            let has_ended = broker.try_wait()?.is_some();
-            if has_ended || began.elapsed() > PATIENCE {
-                let _ = broker.kill();
-                return Err(io::Error::other(fs::read_to_string(tried.join("errors"))?));
-            }
-            thread::sleep(Duration::from_millis(100));
+        let stage = self.folder.join("rehearsal");
+        let ports = free_ports()?;
+        for node in [1, 2] {
+            let logs = format!("{LOG_DIRECTORY}-{node}");
+            copy_formatted(&self.formatted(), &stage.join(&logs), node, 1)?;
+            let settings = to_text(&of_rehearsal(node, ports)) + &to_text(&[("log.dirs", logs)]);
+            fs::write(stage.join(format!("{node}.properties")), settings)?;
         }
-        // It opens its port a little before it is ready to end in order.
-        thread::sleep(Duration::from_secs(3));
-        run(Command::new("kill").arg(broker.id().to_string()))?;
-        broker.wait()?;
-        fs::remove_dir_all(tried)
+        compile(&[("Rehearsal.java", include_str!("Rehearsal.java"))], &self.class_path, &stage)?;
+        let options = [
+            "-XX:DumpLoadedClassList=classes",
+            "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+            "-cp",
+            &format!("{}:.", self.class_path),
+        ];
+        let broker = format!("127.0.0.1:{}", ports[0]);
+        let main = ["Rehearsal", &broker, "1.properties", "2.properties"];
+        run(Command::new("java").args(self.java(&options, &main)).current_dir(&stage))?;
+        let archive = format!("-XX:SharedArchiveFile={CLASSES}");
+        let dump = ["-Xshare:dump", "-XX:SharedClassListFile=classes", &archive];
+        run(Command::new("java").args(self.java(&dump, &[])).current_dir(&stage))?;
+        fs::rename(stage.join(CLASSES), self.folder.join(CLASSES))?;
+        fs::remove_dir_all(stage)
     }
-}
-
-/// Returns the folder in which prepared releases are kept.
-fn cache() -> Result<PathBuf, String> {
-    let of_user = std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".cache"));
-    let given = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
-    let cache = given.or(of_user).ok_or("HOME is not set, so a release has no place")?;
-    Ok(cache.join("retrial"))
-}
-
-/// Lets Maven copy a release and all that it needs into a folder.
-fn bring(version: &str, folder: &Path, jars: &Path) -> io::Result<()> {
-    let dependencies = ARTIFACTS.map(|(group, artifact, fixed)| {
-        let version = if fixed.is_empty() { version } else { fixed };
-        format!(
-            "<dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId>\
-             <version>{version}</version></dependency>"
-        )
-    });
-    let project = format!(
-        "<project xmlns=\"http://maven.apache.org/POM/4.0.0\"><modelVersion>4.0.0</modelVersion>\
-         <groupId>retrial</groupId><artifactId>kafka</artifactId><version>1</version>\
-         <packaging>pom</packaging><dependencies>{}</dependencies></project>",
-        dependencies.concat()
-    );
-    fs::write(folder.join("pom.xml"), project)?;
-    let coming = folder.join("coming");
-    let into = format!("-DoutputDirectory={}", coming.display());
-    run(Command::new("mvn")
-        .args(["-q", "-B", "dependency:copy-dependencies", &into])
-        .current_dir(folder))?;
-    fs::rename(coming, jars)
 }
 
 /// Returns the jars in a fixed order, because the archive of classes is valid for one order only.
@@ -224,21 +181,33 @@ fn class_path(jars: &Path) -> io::Result<String> {
     Ok(paths.join(":"))
 }
 
-fn run(command: &mut Command) -> io::Result<()> {
-    let output = command.stdin(Stdio::null()).output()?;
-    if output.status.success() {
-        return Ok(());
+/// Returns ports that differ from each other.
+fn free_ports() -> io::Result<[u16; 4]> {
+    let mut ports = [0; 4];
+    let mut taken = Vec::new();
+    for port in &mut ports {
+        let listener = TcpListener::bind(("127.0.0.1", 0))?;
+        *port = listener.local_addr()?.port();
+        taken.push(listener);
     }
-    let said = [output.stdout, output.stderr].concat();
-    Err(io::Error::other(String::from_utf8_lossy(&said).trim().to_owned()))
+    Ok(ports)
 }
 
-fn free_port() -> io::Result<u16> {
-    Ok(TcpListener::bind(("127.0.0.1", 0))?.local_addr()?.port())
+/// Gives a node a copy of the formatted log directory, in place of what it had, for its start with this number.
+pub(super) fn copy_formatted(formatted: &Path, to: &Path, node: i32, start: u32) -> io::Result<()> {
+    if to.exists() {
+        fs::remove_dir_all(to)?;
+    }
+    copy_folder(formatted, to)?;
+    // The directory's id is a UUID. Any will do that no other has, also not the one on an earlier disk (KIP-858).
+    let directory = format!("cmV0cmlhbC1kaXJl{:03}{:02}A", start % 1000, node % 100);
+    let properties =
+        format!("version=1\ncluster.id={CLUSTER_ID}\nnode.id={node}\ndirectory.id={directory}\n");
+    fs::write(to.join(META_PROPERTIES), properties)
 }
 
 /// Copies a folder with everything in it. The copies can be written.
-pub(super) fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
+fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;

@@ -1,20 +1,23 @@
-//! Remembers from the requests that a node gets who commits offsets, and who ends transactions. Kafka's logs do not say.
+//! Reads from the requests of a node what Kafka's logs do not say: who commits offsets, who ends transactions, high
+//! watermarks, and what a leader asks of the controller.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use kafka_protocol::messages::{
-    ApiKey, EndTxnRequest, FetchResponse, InitProducerIdRequest, OffsetCommitRequest,
-    ProduceRequest, ProduceResponse, TxnOffsetCommitRequest,
+    AlterPartitionRequest, AlterPartitionResponse, ApiKey, EndTxnRequest, FetchResponse,
+    InitProducerIdRequest, JoinGroupRequest, OffsetCommitRequest, ProduceRequest, ProduceResponse,
+    TxnOffsetCommitRequest,
 };
 use retrial_env::Address;
-use retrial_events::DecisionReason;
+use retrial_events::{DecisionReason, Event, LogChange, ReplicaChange, name_of};
+use retrial_history::NodeName;
 use retrial_protocol::{
     batch::Batches,
     later_versions::topic_id,
-    message::{MessageError, RequestHead, decode_request, decode_response},
+    message::{RequestHead, decode_request, decode_response},
 };
-use retrial_types::{Offset, SortedMap, TopicPartition};
+use retrial_types::{BrokerId, Offset, SortedMap, TopicPartition};
 use retrial_wire::Frames;
 use uuid::Uuid;
 
@@ -29,12 +32,16 @@ pub struct Requests {
     numbered: SortedMap<Producer, Vec<i32>>,
     metadata: Metadata,
     /// The last request that ends the transaction of an id.
-    ends: SortedMap<String, DecisionReason>,
+    ends: SortedMap<String, (Ticket, DecisionReason)>,
+    /// The machine that has last joined a group under a `group.instance.id`.
+    instances: SortedMap<(String, String), NodeName>,
 }
 
 struct Conversation {
-    /// `None` if the node is the client itself.
-    client: Option<Arc<str>>,
+    /// The machine at the other end.
+    peer: NodeName,
+    /// False if the node is the client itself.
+    serves: bool,
     requests: Frames,
     responses: Frames,
     /// Requests without an answer, by their correlation id.
@@ -43,9 +50,19 @@ struct Conversation {
 
 struct Asked {
     version: i16,
-    /// The batches of a Produce request. A Fetch request has none.
-    batches: Vec<Numbered>,
+    question: Question,
 }
+
+enum Question {
+    Fetch,
+    Produce(Vec<Numbered>),
+    AlterPartition,
+    /// A request whose effect a coordinator writes into its log.
+    ToCoordinator,
+}
+
+/// A request: its connection and its correlation id.
+type Ticket = (u64, i32);
 
 /// A partition, and the id and epoch of a producer that writes to it.
 type Producer = (TopicPartition, i64, i16);
@@ -59,9 +76,10 @@ struct Numbered {
 }
 
 impl Conversation {
-    fn of(client: Option<Arc<str>>) -> Self {
+    fn with(peer: &Address, serves: bool) -> Self {
         Conversation {
-            client,
+            peer: peer.host.as_str().into(),
+            serves,
             requests: Frames::default(),
             responses: Frames::default(),
             waiting: SortedMap::new(),
@@ -69,22 +87,24 @@ impl Conversation {
     }
 }
 
-/// A fact that an answer shows.
+/// A fact that a request or an answer shows.
+#[derive(PartialEq, Debug)]
 pub enum Shown {
     /// The leader's high watermark.
     HighWatermark(TopicPartition, Offset),
-    /// The leader has recognised a batch that was in its log already.
-    Deduplicated { partition: TopicPartition, base_offset: Offset, base_sequence: i32 },
+    /// Something that has happened on this node.
+    Event(Event),
 }
 
 struct Commit {
+    ticket: Ticket,
     client: Arc<str>,
     group: String,
     partition: TopicPartition,
     offset: Offset,
 }
 
-/// More commits than can be on their way. Those before them were refused.
+/// More commits than can be on their way. Those before them have lost their connections.
 const MOST_COMMITS: usize = 10_000;
 
 /// More batches than a producer sends again.
@@ -98,6 +118,7 @@ impl Requests {
             numbered: SortedMap::new(),
             metadata,
             ends: SortedMap::new(),
+            instances: SortedMap::new(),
         }
     }
 
@@ -109,12 +130,12 @@ impl Requests {
 
     /// Begins to read a connection that a client has opened.
     pub fn accepted(&mut self, connection: u64, from: &Address) {
-        self.connections.insert(connection, Conversation::of(Some(from.host.as_str().into())));
+        self.connections.insert(connection, Conversation::with(from, true));
     }
 
     /// Begins to read a connection that the node has opened itself, as a follower does.
-    pub fn connected(&mut self, connection: u64) {
-        self.connections.insert(connection, Conversation::of(None));
+    pub fn connected(&mut self, connection: u64, to: &Address) {
+        self.connections.insert(connection, Conversation::with(to, false));
     }
 
     pub fn closed(&mut self, connection: u64) {
@@ -124,43 +145,32 @@ impl Requests {
     /// Reads what the node has sent, and returns the facts that it has told others.
     pub fn sent(&mut self, connection: u64, bytes: &[u8]) -> Vec<Shown> {
         match self.connections.get(&connection) {
-            Some(Conversation { client: Some(_), .. }) => self.answers(connection, bytes),
-            _ => {
-                self.questions(connection, bytes);
-                Vec::new()
-            }
+            Some(Conversation { serves: true, .. }) => self.answers(connection, bytes),
+            _ => self.questions(connection, bytes),
         }
     }
 
     /// Reads what the node has received, and returns the facts that it has learnt.
     pub fn received(&mut self, connection: u64, bytes: &[u8]) -> Vec<Shown> {
         match self.connections.get(&connection) {
-            Some(Conversation { client: None, .. }) => self.answers(connection, bytes),
-            _ => {
-                self.questions(connection, bytes);
-                Vec::new()
-            }
+            Some(Conversation { serves: false, .. }) => self.answers(connection, bytes),
+            _ => self.questions(connection, bytes),
         }
     }
 
-    fn questions(&mut self, connection: u64, bytes: &[u8]) {
-        let Some(conversation) = self.connections.get_mut(&connection) else { return };
+    fn questions(&mut self, connection: u64, bytes: &[u8]) -> Vec<Shown> {
+        let Some(conversation) = self.connections.get_mut(&connection) else { return Vec::new() };
         conversation.requests.add(bytes);
-        let client = conversation.client.clone();
-        let mut frames = Vec::new();
-        while let Some(frame) = conversation.requests.take() {
-            frames.push(frame);
-        }
-        for frame in frames {
-            // A request that cannot be read will be refused.
-            let _ = self.request(connection, client.as_ref(), frame);
-        }
+        let frames: Vec<Bytes> = std::iter::from_fn(|| conversation.requests.take()).collect();
+        // A request that cannot be read will be refused.
+        frames.into_iter().filter_map(|frame| self.request(connection, frame)).flatten().collect()
     }
 
     fn answers(&mut self, connection: u64, bytes: &[u8]) -> Vec<Shown> {
         let mut shown = Vec::new();
         let Some(conversation) = self.connections.get_mut(&connection) else { return shown };
         conversation.responses.add(bytes);
+        let leader = (!conversation.serves).then(|| conversation.peer.clone());
         let mut answers = Vec::new();
         while let Some(frame) = conversation.responses.take() {
             let Some(correlation) = frame.first_chunk().copied().map(i32::from_be_bytes) else {
@@ -170,10 +180,21 @@ impl Requests {
                 answers.push((frame, correlation, asked));
             }
         }
-        for (frame, correlation, asked) in answers {
-            let read = match asked.batches.is_empty() {
-                true => self.fetched(frame, correlation, asked.version),
-                false => self.produced(frame, correlation, &asked),
+        for (frame, correlation, Asked { version, question }) in answers {
+            let read = match question {
+                Question::Fetch => decode_response(frame, correlation, version)
+                    .map(|answer| self.fetched(&answer, leader.as_ref())),
+                Question::Produce(batches) => decode_response(frame, correlation, version)
+                    .map(|answer| self.produced(answer, &batches)),
+                // Its effect is in the log by now, or it has none.
+                Question::ToCoordinator => {
+                    self.commits.retain(|commit| commit.ticket != (connection, correlation));
+                    self.ends.retain(|_, (ticket, _)| *ticket != (connection, correlation));
+                    continue;
+                }
+                Question::AlterPartition => {
+                    decode_response(frame, correlation, version).map(|answer| self.altered(&answer))
+                }
             };
             // The client will say itself that it cannot read an answer.
             shown.extend(read.unwrap_or_default());
@@ -181,36 +202,72 @@ impl Requests {
         shown
     }
 
-    fn fetched(
-        &self,
-        frame: Bytes,
-        correlation: i32,
-        version: i16,
-    ) -> Result<Vec<Shown>, MessageError> {
-        let answer: FetchResponse = decode_response(frame, correlation, version)?;
+    /// `leader` has sent the answer; `None` if this node has.
+    fn fetched(&self, answer: &FetchResponse, leader: Option<&NodeName>) -> Vec<Shown> {
         let mut shown = Vec::new();
-        for topic in answer.responses {
-            for one in topic.partitions {
+        for topic in &answer.responses {
+            for one in &topic.partitions {
                 let partition = self.partition(&topic.topic, topic.topic_id, one.partition_index);
-                shown.push(Shown::HighWatermark(partition, Offset(one.high_watermark)));
+                let epoch = one.diverging_epoch.epoch;
+                match leader {
+                    // The follower cuts its log first. Until then the high watermark says nothing of its records.
+                    Some(leader) if epoch >= 0 => {
+                        let end = Offset(one.diverging_epoch.end_offset);
+                        let change = ReplicaChange::Diverged { leader: leader.clone(), epoch, end };
+                        shown.push(Shown::Event(change.of(partition)));
+                    }
+                    _ => shown.push(Shown::HighWatermark(partition, Offset(one.high_watermark))),
+                }
             }
         }
-        Ok(shown)
+        shown
     }
 
-    fn produced(
-        &mut self,
-        frame: Bytes,
-        correlation: i32,
-        asked: &Asked,
-    ) -> Result<Vec<Shown>, MessageError> {
-        let answer: ProduceResponse = decode_response(frame, correlation, asked.version)?;
+    /// Returns the changes of ISRs for which this node asks.
+    fn alters(&self, request: &AlterPartitionRequest) -> Vec<Shown> {
+        let mut shown = Vec::new();
+        for topic in &request.topics {
+            for one in &topic.partitions {
+                let partition = self.partition("", topic.topic_id, one.partition_index);
+                // Version 3 has the epochs (KIP-903).
+                let with_epochs = one.new_isr_with_epochs.iter().map(|member| &member.broker_id);
+                let wanted: Vec<_> =
+                    one.new_isr.iter().chain(with_epochs).map(|id| BrokerId(id.0)).collect();
+                let isr = self.metadata.isr(&partition);
+                let change = ReplicaChange::IsrChangeAsked {
+                    joining: only_in(&wanted, &isr),
+                    leaving: only_in(&isr, &wanted),
+                };
+                shown.push(Shown::Event(change.of(partition)));
+            }
+        }
+        shown
+    }
+
+    fn altered(&self, answer: &AlterPartitionResponse) -> Vec<Shown> {
+        let mut shown = Vec::new();
+        for topic in &answer.topics {
+            for one in &topic.partitions {
+                let partition = self.partition("", topic.topic_id, one.partition_index);
+                let change = match one.error_code {
+                    0 => ReplicaChange::IsrConfirmed {
+                        isr: one.isr.iter().map(|id| name_of(BrokerId(id.0))).collect(),
+                        partition_epoch: one.partition_epoch,
+                    },
+                    _ => ReplicaChange::IsrChangeRefused,
+                };
+                shown.push(Shown::Event(change.of(partition)));
+            }
+        }
+        shown
+    }
+
+    fn produced(&mut self, answer: ProduceResponse, batches: &[Numbered]) -> Vec<Shown> {
         let mut shown = Vec::new();
         for topic in answer.responses {
             for one in topic.partition_responses {
                 let partition = self.partition(&topic.name, topic.topic_id, one.index);
-                let mut batches = asked.batches.iter();
-                let Some(batch) = batches.find(|batch| batch.producer.0 == partition) else {
+                let Some(batch) = batches.iter().find(|batch| batch.producer.0 == partition) else {
                     continue;
                 };
                 let base_sequence = batch.base_sequence;
@@ -220,11 +277,12 @@ impl Requests {
                     before.retain(|sequence| *sequence != base_sequence);
                 } else if batch.is_again {
                     let base_offset = Offset(one.base_offset);
-                    shown.push(Shown::Deduplicated { partition, base_offset, base_sequence });
+                    let change = LogChange::Deduplicated { base_offset, base_sequence };
+                    shown.push(Shown::Event(change.of(partition)));
                 }
             }
         }
-        Ok(shown)
+        shown
     }
 
     /// Returns the batches of a Produce request that have sequence numbers.
@@ -252,32 +310,46 @@ impl Requests {
         batches
     }
 
-    fn request(
-        &mut self,
-        connection: u64,
-        client: Option<&Arc<str>>,
-        mut frame: Bytes,
-    ) -> Option<()> {
+    fn request(&mut self, connection: u64, mut frame: Bytes) -> Option<Vec<Shown>> {
         let head = RequestHead::take(&mut frame).ok()?;
-        let key = ApiKey::try_from(head.api_key).ok()?;
         let version = head.version;
-        if key == ApiKey::Fetch {
-            let conversation = self.connections.get_mut(&connection)?;
-            conversation
-                .waiting
-                .insert(head.correlation_id, Asked { version, batches: Vec::new() });
-        }
-        let client = client?;
-        match key {
-            ApiKey::Produce => {
+        let conversation = self.connections.get(&connection)?;
+        let mut shown = Vec::new();
+        let question = match (ApiKey::try_from(head.api_key).ok()?, conversation.serves) {
+            (ApiKey::Fetch, _) => Some(Question::Fetch),
+            (ApiKey::AlterPartition, false) => {
+                shown = self.alters(&decode_request(frame, version).ok()?);
+                Some(Question::AlterPartition)
+            }
+            (ApiKey::Produce, true) => {
                 let request: ProduceRequest = decode_request(frame, version).ok()?;
                 let batches = self.numbered(&request);
                 // Without acknowledgements there is no answer.
-                if request.acks != 0 && !batches.is_empty() {
-                    let conversation = self.connections.get_mut(&connection)?;
-                    conversation.waiting.insert(head.correlation_id, Asked { version, batches });
-                }
+                (request.acks != 0 && !batches.is_empty()).then_some(Question::Produce(batches))
             }
+            (key, true) => {
+                let client = conversation.peer.clone();
+                self.remember((connection, head.correlation_id), &client, key, frame, version)
+            }
+            (_, false) => None,
+        };
+        if let Some(question) = question {
+            let conversation = self.connections.get_mut(&connection)?;
+            conversation.waiting.insert(head.correlation_id, Asked { version, question });
+        }
+        Some(shown)
+    }
+
+    /// Remembers a client's request to a coordinator, until the log shows its effect.
+    fn remember(
+        &mut self,
+        ticket: Ticket,
+        client: &Arc<str>,
+        key: ApiKey,
+        frame: Bytes,
+        version: i16,
+    ) -> Option<Question> {
+        match key {
             ApiKey::OffsetCommit => {
                 let request: OffsetCommitRequest = decode_request(frame, version).ok()?;
                 for topic in &request.topics {
@@ -285,7 +357,7 @@ impl Requests {
                         let id = topic_id(&topic.unknown_tagged_fields);
                         let partition = self.partition(&topic.name, id, one.partition_index);
                         let offset = Offset(one.committed_offset);
-                        self.commits(client, &request.group_id, partition, offset);
+                        self.commits(ticket, client, &request.group_id, partition, offset);
                     }
                 }
             }
@@ -296,26 +368,34 @@ impl Requests {
                         let partition =
                             TopicPartition::new(topic.name.as_str(), one.partition_index);
                         let offset = Offset(one.committed_offset);
-                        self.commits(client, &request.group_id, partition, offset);
+                        self.commits(ticket, client, &request.group_id, partition, offset);
                     }
                 }
             }
             ApiKey::EndTxn => {
                 let request: EndTxnRequest = decode_request(frame, version).ok()?;
-                self.ends.insert(request.transactional_id.to_string(), DecisionReason::Asked);
+                self.ends
+                    .insert(request.transactional_id.to_string(), (ticket, DecisionReason::Asked));
             }
             ApiKey::InitProducerId => {
                 let request: InitProducerIdRequest = decode_request(frame, version).ok()?;
                 let id = request.transactional_id?.to_string();
-                self.ends.insert(id, DecisionReason::Replaced);
+                self.ends.insert(id, (ticket, DecisionReason::Replaced));
             }
-            _ => {}
+            ApiKey::JoinGroup => {
+                let request: JoinGroupRequest = decode_request(frame, version).ok()?;
+                let instance =
+                    (request.group_id.to_string(), request.group_instance_id?.to_string());
+                self.instances.insert(instance, Arc::clone(client));
+            }
+            _ => return None,
         }
-        Some(())
+        Some(Question::ToCoordinator)
     }
 
     fn commits(
         &mut self,
+        ticket: Ticket,
         client: &Arc<str>,
         group: &str,
         partition: TopicPartition,
@@ -325,7 +405,7 @@ impl Requests {
             self.commits.remove(0);
         }
         let client = Arc::clone(client);
-        self.commits.push(Commit { client, group: group.to_owned(), partition, offset });
+        self.commits.push(Commit { ticket, client, group: group.to_owned(), partition, offset });
     }
 
     /// Returns who has committed an offset that is in the log now.
@@ -341,8 +421,18 @@ impl Requests {
         Some(self.commits.remove(found).client)
     }
 
+    /// Returns the machine that has last joined the group under this `group.instance.id`.
+    pub fn instance(&self, group: &str, id: &str) -> Option<&NodeName> {
+        self.instances.get(&(group.to_owned(), id.to_owned()))
+    }
+
     /// Returns why the coordinator has decided to end a transaction: a request asked for it, or its time was over.
     pub fn reason(&mut self, transactional_id: &str) -> DecisionReason {
-        self.ends.remove(transactional_id).unwrap_or(DecisionReason::Timeout)
+        self.ends.remove(transactional_id).map_or(DecisionReason::Timeout, |(_, reason)| reason)
     }
+}
+
+/// Returns the names of the brokers that are not among the others.
+fn only_in(brokers: &[BrokerId], others: &[BrokerId]) -> Vec<NodeName> {
+    brokers.iter().filter(|id| !others.contains(id)).map(|id| name_of(*id)).collect()
 }

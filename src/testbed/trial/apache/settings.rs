@@ -1,15 +1,20 @@
 //! The `server.properties` of each node, from the plan.
 
 use retrial_events::name_of;
-use retrial_plan::{Controllers, Plan};
+use retrial_plan::{ConfigMap, Controllers, Plan};
 use retrial_types::BrokerId;
 
 use crate::cluster::BROKER_PORT;
 
 /// Where a node has its logs, in its own folder.
 pub const LOG_DIRECTORY: &str = "data";
+/// Has the ids of a log directory, its node and its cluster.
+pub const META_PROPERTIES: &str = "meta.properties";
 /// A random UUID, as `kafka-storage` makes one. It may be any.
 pub const CLUSTER_ID: &str = "cmV0cmlhbC1jbHVzdGVyAA";
+
+/// A broker of Kafka 4 does not start with a small value (KIP-1030), so each topic gets it instead.
+const SEGMENTS: &str = "log.segment.bytes";
 
 const CONTROLLER_PORT: u16 = 9093;
 
@@ -70,20 +75,44 @@ pub fn of_node(plan: &Plan, id: BrokerId, is_broker: bool) -> Vec<(String, Strin
     if let Some(rack) = rack.filter(|_| is_broker) {
         settings.push(("broker.rack".to_owned(), rack.clone()));
     }
-    for (name, value) in &plan.cluster.config {
+    for (name, value) in plan.cluster.config.iter().filter(|(name, _)| *name != SEGMENTS) {
         settings.retain(|(known, _)| known != name);
         settings.push((name.clone(), value.clone()));
     }
     settings
 }
 
-/// Returns the settings of a topic. Kafka takes small segments only under this name.
-pub fn of_topic(config: &retrial_plan::ConfigMap) -> Vec<(String, String)> {
-    let known_as = |name: &str| match name {
-        "segment.bytes" => "internal.segment.bytes".to_owned(),
-        name => name.to_owned(),
-    };
-    config.iter().map(|(name, value)| (known_as(name), value.clone())).collect()
+/// Returns the settings of node 1 or 2 of the cluster that runs while a release is prepared. The ports are those for
+/// clients, and then those for controllers.
+pub fn of_rehearsal(node: i32, ports: [u16; 4]) -> Vec<(&'static str, String)> {
+    let [for_clients, for_controllers] = [0, 2].map(|first| ports[first + usize::from(node == 2)]);
+    let mut settings = vec![
+        ("node.id", node.to_string()),
+        ("controller.quorum.voters", format!("1@127.0.0.1:{},2@127.0.0.1:{}", ports[2], ports[3])),
+        (
+            "listeners",
+            format!("PLAINTEXT://127.0.0.1:{for_clients},CONTROLLER://127.0.0.1:{for_controllers}"),
+        ),
+    ];
+    let fixed = [
+        ("process.roles", "broker,controller"),
+        ("controller.listener.names", "CONTROLLER"),
+        ("log.dirs", LOG_DIRECTORY),
+        ("offsets.topic.replication.factor", "2"),
+        ("transaction.state.log.replication.factor", "2"),
+        ("group.initial.rebalance.delay.ms", "0"),
+    ];
+    settings.extend(fixed.iter().chain(&SMALL).map(|(name, value)| (*name, (*value).to_owned())));
+    settings
+}
+
+/// Returns the settings of a topic. Kafka 4 takes small segments only under another name.
+pub fn of_topic(plan: &Plan, config: &ConfigMap, major: u32) -> Vec<(String, String)> {
+    let mut config = config.clone();
+    let segments = config.shift_remove("segment.bytes");
+    let name = if major < 4 { "segment.bytes" } else { "internal.segment.bytes" };
+    let segments = segments.or_else(|| plan.cluster.config.get(SEGMENTS).cloned());
+    config.into_iter().chain(segments.map(|bytes| (name.to_owned(), bytes))).collect()
 }
 
 /// Returns the content of a `.properties` file.

@@ -1,4 +1,5 @@
-//! Tests how the files of a node reach its simulated disk, and come back from there. The test writes as a JVM does.
+//! Tests how the files of a node reach its simulated disk, and come back from there, and what its requests show.
+//! The tests write as a JVM does.
 #![allow(clippy::disallowed_methods, reason = "a JVM has real files")]
 
 use std::{
@@ -8,12 +9,23 @@ use std::{
     sync::Arc,
 };
 
-use retrial_env::{Disk, Env};
+use kafka_protocol::messages::{
+    AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse,
+    InitProducerIdRequest, InitProducerIdResponse, TopicName, TransactionalId,
+    alter_partition_request, alter_partition_response, fetch_response,
+};
+use retrial_env::{Address, Disk, Env};
+use retrial_events::{DecisionReason, ReplicaChange};
 use retrial_protocol::batch::{BatchBuilder, BatchOptions, Compression, assign};
+use retrial_protocol::message::{encode_request, encode_response};
 use retrial_sim::{MachineOptions, World, WorldOptions};
-use retrial_types::{LeaderEpoch, Offset, Timestamp};
+use retrial_types::{LeaderEpoch, Offset, Timestamp, TopicPartition};
 
-use super::logs::{Logs, News};
+use super::{
+    logs::{Logs, News},
+    metadata::Metadata,
+    requests::{Requests, Shown},
+};
 
 const LOG: &str = "data/orders-0/00000000000000000000.log";
 
@@ -38,7 +50,7 @@ fn told(logs: &mut Logs) -> Vec<String> {
         News::Grown(partition, bytes) => {
             format!("{partition} grown {}", bytes.len() / batch(0).len())
         }
-        News::Cut(partition) => format!("{partition} cut"),
+        News::Cut(partition, _) => format!("{partition} cut"),
         News::Begins(partition, offset) => format!("{partition} begins {offset}"),
         News::Rewritten(partition) => format!("{partition} rewritten"),
     });
@@ -66,9 +78,10 @@ fn on_a_node<F: Future<Output = ()> + Send + 'static>(
     ran.unwrap();
 }
 
-async fn open(disk: &Arc<dyn Disk>, folder: &Path, lost_power: bool) -> Logs {
+async fn open(disk: &Arc<dyn Disk>, folder: &Path, start: u32, lost_power: bool) -> Logs {
     let formatted = folder.join("formatted");
-    let logs = Logs::open(folder, &formatted, 1, Arc::clone(disk), lost_power).await.unwrap();
+    let logs =
+        Logs::open(folder, &formatted, 1, start, Arc::clone(disk), lost_power).await.unwrap();
     fs::create_dir_all(folder.join("data/orders-0")).unwrap();
     logs
 }
@@ -76,7 +89,7 @@ async fn open(disk: &Arc<dyn Disk>, folder: &Path, lost_power: bool) -> Logs {
 #[test]
 fn each_change_of_a_log_is_told_once() {
     on_a_node(1, |disk, folder, _| async move {
-        let mut logs = open(&disk, &folder, false).await;
+        let mut logs = open(&disk, &folder, 1, false).await;
         let log = folder.join(LOG);
         append(&log, &[batch(0), batch(1)].concat());
         assert_eq!(told(&mut logs), ["orders-0 grown 2"]);
@@ -101,7 +114,7 @@ fn each_change_of_a_log_is_told_once() {
 #[test]
 fn a_power_loss_takes_what_was_not_synced() {
     on_a_node(2, |disk, folder, start| async move {
-        let mut logs = open(&disk, &folder, start > 0).await;
+        let mut logs = open(&disk, &folder, 1, start > 0).await;
         let log = folder.join(LOG);
         if start == 0 {
             append(&log, &batch(0));
@@ -118,12 +131,77 @@ fn a_power_loss_takes_what_was_not_synced() {
 }
 
 #[test]
-fn a_wiped_disk_is_formatted_again() {
+fn a_wiped_disk_is_formatted_again_with_another_id() {
     on_a_node(1, |disk, folder, _| async move {
-        open(&disk, &folder, false).await;
+        open(&disk, &folder, 1, false).await;
+        let ids = folder.join("data/meta.properties");
+        let before = fs::read(&ids).unwrap();
         append(&folder.join(LOG), &batch(0));
         disk.remove("meta.properties").unwrap();
-        open(&disk, &folder, false).await;
+        open(&disk, &folder, 2, false).await;
         assert!(!folder.join(LOG).exists());
+        assert_ne!(fs::read(&ids).unwrap(), before);
     });
+}
+
+/// Returns the requests of a node that has opened connection 1 to b2.
+fn connected() -> Requests {
+    let mut requests = Requests::new(Metadata::new([]));
+    requests.connected(1, &Address::new("b2", 9092));
+    requests
+}
+
+#[test]
+fn a_follower_takes_no_high_watermark_from_a_leader_whose_log_differs() {
+    let mut requests = connected();
+    let mut fetch = |answer: fetch_response::PartitionData| {
+        requests.sent(1, &encode_request(7, "b1", 12, &FetchRequest::default()).unwrap());
+        let topic = fetch_response::FetchableTopicResponse::default()
+            .with_topic(TopicName("orders".into()))
+            .with_partitions(vec![answer.with_high_watermark(25)]);
+        let answer = FetchResponse::default().with_responses(vec![topic]);
+        requests.received(1, &encode_response(7, 12, &answer).unwrap())
+    };
+    let orders = TopicPartition::new("orders", 0);
+    let plain = fetch_response::PartitionData::default();
+    assert_eq!(fetch(plain.clone()), [Shown::HighWatermark(orders.clone(), Offset(25))]);
+
+    let end = fetch_response::EpochEndOffset::default().with_epoch(0).with_end_offset(10);
+    let diverged = ReplicaChange::Diverged { leader: "b2".into(), epoch: 0, end: Offset(10) };
+    assert_eq!(fetch(plain.with_diverging_epoch(end)), [Shown::Event(diverged.of(orders))]);
+}
+
+#[test]
+fn a_leader_is_seen_to_ask_for_another_isr_and_to_be_refused() {
+    let mut requests = connected();
+    // The metadata knows no topic, so the partition has no name and no ISR.
+    let partition = TopicPartition::new("", 0);
+    let wanted = alter_partition_request::PartitionData::default().with_new_isr(vec![3.into()]);
+    let topic = alter_partition_request::TopicData::default().with_partitions(vec![wanted]);
+    let request = AlterPartitionRequest::default().with_topics(vec![topic]);
+    let asked = ReplicaChange::IsrChangeAsked { joining: vec!["b3".into()], leaving: Vec::new() };
+    let sent = requests.sent(1, &encode_request(7, "b1", 2, &request).unwrap());
+    assert_eq!(sent, [Shown::Event(asked.of(partition.clone()))]);
+
+    let refused = alter_partition_response::PartitionData::default().with_error_code(107);
+    let topic = alter_partition_response::TopicData::default().with_partitions(vec![refused]);
+    let answer = AlterPartitionResponse::default().with_topics(vec![topic]);
+    let received = requests.received(1, &encode_response(7, 2, &answer).unwrap());
+    assert_eq!(received, [Shown::Event(ReplicaChange::IsrChangeRefused.of(partition))]);
+}
+
+#[test]
+fn a_request_that_has_its_answer_is_not_the_reason_of_a_later_decision() {
+    let mut requests = Requests::new(Metadata::new([]));
+    requests.accepted(1, &Address::new("shop", 40_000));
+    let id = Some(TransactionalId("shop".into()));
+    let init =
+        encode_request(7, "shop", 4, &InitProducerIdRequest::default().with_transactional_id(id));
+    let init = init.unwrap();
+    requests.received(1, &init);
+    assert_eq!(requests.reason("shop"), DecisionReason::Replaced);
+
+    requests.received(1, &init);
+    requests.sent(1, &encode_response(7, 4, &InitProducerIdResponse::default()).unwrap());
+    assert_eq!(requests.reason("shop"), DecisionReason::Timeout);
 }

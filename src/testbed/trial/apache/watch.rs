@@ -56,11 +56,19 @@ pub struct Seen {
     high_watermark: Offset,
     /// That of the leader, as it has told this follower; -1 before any.
     of_leader: Offset,
+    /// True once a leader has answered a Fetch of it.
+    follows: bool,
 }
 
 impl Default for Seen {
     fn default() -> Self {
-        Seen { epoch: -1, end: Offset(0), high_watermark: Offset(-1), of_leader: Offset(-1) }
+        Seen {
+            epoch: -1,
+            end: Offset(0),
+            high_watermark: Offset(-1),
+            of_leader: Offset(-1),
+            follows: false,
+        }
     }
 }
 
@@ -83,13 +91,17 @@ impl Watch {
             Err(error) => return self.escaped(&format!("has logs that cannot be read: {error}")),
         };
         for partition in partitions.into_iter().filter(|partition| !is_metadata(partition)) {
-            let batches = contents(&self.machines.world.disk(&self.node), &partition);
-            let end = batches.last().map_or(Offset(0), |batch| batch.last + 1);
-            self.with(&partition, |seen| seen.end = end);
-            self.record(LogChange::Recovered { end, cut_bytes: 0 }.of(partition.clone()));
-            if !batches.is_empty() {
-                self.record(LogChange::Found { batches }.of(partition));
-            }
+            self.recovered(partition, 0);
+        }
+    }
+
+    fn recovered(&self, partition: TopicPartition, cut_bytes: u64) {
+        let batches = contents(&self.machines.world.disk(&self.node), &partition);
+        let end = batches.last().map_or(Offset(0), |batch| batch.last + 1);
+        self.with(&partition, |seen| seen.end = end);
+        self.record(LogChange::Recovered { end, cut_bytes }.of(partition.clone()));
+        if !batches.is_empty() {
+            self.record(LogChange::Found { batches }.of(partition));
         }
     }
 
@@ -111,8 +123,12 @@ impl Watch {
                     }
                 }
                 News::Grown(partition, batches) => self.appended(&partition, batches),
-                News::Cut(partition) if is_metadata(&partition) => self.metadata.cut(&self.node),
-                News::Cut(partition) => {
+                News::Cut(partition, _) if is_metadata(&partition) => self.metadata.cut(&self.node),
+                // No leader has asked for this cut, so the node has found a damaged batch.
+                News::Cut(partition, bytes) if !self.with(&partition, |seen| seen.follows) => {
+                    self.recovered(partition, bytes);
+                }
+                News::Cut(partition, _) => {
                     let to = self.end(&partition);
                     let from = self.with(&partition, |seen| std::mem::replace(&mut seen.end, to));
                     self.record(LogChange::Truncated { from, to }.of(partition));
@@ -250,8 +266,8 @@ impl Observer for Watch {
         }
     }
 
-    fn connected(&self, connection: u64, _: &Address) {
-        self.requests.lock().connected(connection);
+    fn connected(&self, connection: u64, to: &Address) {
+        self.requests.lock().connected(connection, to);
     }
 
     fn accepted(&self, connection: u64, from: &Address) -> bool {
@@ -269,10 +285,7 @@ impl Observer for Watch {
         for shown in told {
             match shown {
                 Shown::HighWatermark(partition, offset) => self.show(&partition, offset),
-                Shown::Deduplicated { partition, base_offset, base_sequence } => {
-                    let change = LogChange::Deduplicated { base_offset, base_sequence };
-                    self.record(change.of(partition));
-                }
+                Shown::Event(event) => self.record(event),
             }
         }
     }
@@ -280,8 +293,19 @@ impl Observer for Watch {
     fn received(&self, connection: u64, bytes: &[u8]) {
         let learnt = self.requests.lock().received(connection, bytes);
         for shown in learnt {
-            if let Shown::HighWatermark(partition, offset) = shown {
-                self.with(&partition, |seen| seen.of_leader = offset);
+            if let Shown::HighWatermark(partition, _)
+            | Shown::Event(Event::Replica {
+                partition,
+                change: ReplicaChange::Diverged { .. },
+            }) = &shown
+            {
+                self.with(partition, |seen| seen.follows = true);
+            }
+            match shown {
+                Shown::HighWatermark(partition, offset) => {
+                    self.with(&partition, |seen| seen.of_leader = offset);
+                }
+                Shown::Event(event) => self.record(event),
             }
         }
     }

@@ -20,6 +20,7 @@ use retrial_wire::{Mention, Untraced, Wire, Written};
 use super::{
     effects::Effects,
     folder::Folders,
+    java::switch_threads,
     printed::{Complaints, Lines},
 };
 use crate::{
@@ -74,7 +75,7 @@ struct Real {
 /// Puts every real program of the plan on its machine, not started yet. Returns the records that they will write.
 ///
 /// # Errors
-/// Says which pattern cannot be read.
+/// Says which pattern cannot be read, or what the agent for thread switches lacks.
 pub fn add_programs(
     plan: &Plan,
     folders: Option<&Arc<Folders>>,
@@ -105,18 +106,21 @@ pub fn add_programs(
     for (name, producer) in &plan.producers {
         let Some(command) = &producer.program else { continue };
         let restart_after = producer.app.restart_after;
-        add(Real { restart_after, ..real(name, 1, command, &producer.env) });
+        add(plan, Real { restart_after, ..real(name, 1, command, &producer.env) })?;
     }
     for (name, group) in &plan.groups {
         let Some(command) = &group.program else { continue };
         for (index, member) in group.members.iter().enumerate() {
             let effects = group.effect.as_ref().map(Effects::new).transpose()?;
-            add(Real {
-                group: Some(name.as_str().into()),
-                effects,
-                restart_after: group.app.restart_after,
-                ..real(member, index + 1, command, &group.env)
-            });
+            add(
+                plan,
+                Real {
+                    group: Some(name.as_str().into()),
+                    effects,
+                    restart_after: group.app.restart_after,
+                    ..real(member, index + 1, command, &group.env)
+                },
+            )?;
         }
     }
     Ok(written)
@@ -180,7 +184,10 @@ fn add_paths(program: &mut retrial_kernel::Program) {
     }
 }
 
-fn add(real: Real) {
+fn add(plan: &Plan, mut real: Real) -> Result<(), String> {
+    if plan.run.thread_switches > 0.0 && !plan.run.real_time {
+        switch_threads(plan.run.thread_switches, &mut real.environment)?;
+    }
     let machines = real.machines.clone();
     let node = real.node.clone();
     let real = Arc::new(real);
@@ -189,6 +196,7 @@ fn add(real: Real) {
         Box::pin(async move { real.run(env, start).await })
     });
     machines.add(node, program);
+    Ok(())
 }
 
 impl Real {

@@ -5,6 +5,7 @@
 
 mod effects;
 mod folder;
+pub mod java;
 mod machine;
 mod printed;
 

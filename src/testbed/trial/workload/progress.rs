@@ -117,7 +117,10 @@ struct Consumer {
 
 impl Progress {
     pub(crate) fn new(plan: Arc<Plan>, setup: &Setup) -> Self {
-        let transactions = plan.has_transactions().then(|| {
+        // The plan does not say whether a real program has transactions.
+        let reads_committed = setup.groups.values().any(|group| group.read_committed);
+        let has_transactions = plan.has_transactions() || (plan.has_programs() && reads_committed);
+        let transactions = has_transactions.then(|| {
             let committed = setup.groups.iter().filter(|(_, group)| group.read_committed);
             let committed_only = committed.map(|(name, _)| name.clone()).collect();
             Transactions { committed_only, patience: patience(&plan), since: Lock::default() }
