@@ -6,7 +6,7 @@ use std::{
     process::Command,
 };
 
-use crate::clients::environment::{needed, prepared, run};
+use crate::clients::environment::{needed, or_skip, prepared, run};
 
 /// Each example is a folder, and a command that prepares it.
 struct Example {
@@ -94,6 +94,27 @@ fn the_readme_lists_every_folder_of_examples() {
     assert_eq!(listed, folders);
 }
 
+/// Runs the scenarios of a prepared folder. The error has all that `retrial` printed.
+fn run_scenarios(directory: &Path, seeds: &str) -> Result<(), String> {
+    let output = Command::new(env!("CARGO_BIN_EXE_retrial"))
+        .args(["run", ".", "--seeds", seeds])
+        .current_dir(directory)
+        .env("PATH", search_path(directory))
+        .output()
+        .unwrap();
+    let told = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    if output.status.success() { Ok(()) } else { Err(told) }
+}
+
+/// This is also the test of `thread-switches`: one variant shows that the race needs them.
+#[test]
+fn a_commit_of_the_java_producer_overtakes_its_last_record() {
+    let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/found");
+    let found = Example { folder: "commit-overtakes".into(), command: "mvn -q package".into() };
+    let Some(directory) = or_skip(&found.folder, prepare(&home, &found)) else { return };
+    run_scenarios(&directory, "1..=2").unwrap_or_else(|told| panic!("\n{told}"));
+}
+
 #[test]
 fn each_example_shows_its_bug_and_its_cure() {
     let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples");
@@ -109,16 +130,8 @@ fn each_example_shows_its_bug_and_its_cure() {
         };
         // A Java program takes seconds to start.
         let seeds = if example.command.starts_with("mvn ") { "1..=1" } else { "1..=2" };
-        let output = Command::new(env!("CARGO_BIN_EXE_retrial"))
-            .args(["run", ".", "--seeds", seeds])
-            .current_dir(&directory)
-            .env("PATH", search_path(&directory))
-            .output()
-            .unwrap();
-        if !output.status.success() {
-            let told = String::from_utf8_lossy(&output.stdout);
-            let errors = String::from_utf8_lossy(&output.stderr);
-            failed.push_str(&format!("{}:\n{told}{errors}\n", example.folder));
+        if let Err(told) = run_scenarios(&directory, seeds) {
+            failed.push_str(&format!("{}:\n{told}\n", example.folder));
         }
     }
     assert!(failed.is_empty(), "\n{failed}");

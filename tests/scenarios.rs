@@ -70,8 +70,9 @@ fn every_scenario_meets_its_expectations_on_every_seed() {
     let only = std::env::var("RETRIAL_SCENARIO").unwrap_or_default();
     paths.retain(|path| path.to_string_lossy().contains(&only));
     let scenarios = paths.iter().map(|path| load(path, &[]));
-    let tallies: Vec<Tally> =
-        scenarios.filter(|scenario| scenario.game.is_none()).flat_map(|it| check(&it)).collect();
+    // A real program has to be built first, so `examples.rs` runs those.
+    let plain = scenarios.filter(|it| it.game.is_none() && !it.plan.has_programs());
+    let tallies: Vec<Tally> = plain.flat_map(|it| check(&it)).collect();
     let failed: Vec<String> = tallies.iter().filter(|tally| !tally.passed()).map(tell).collect();
     assert!(failed.is_empty(), "\n{}", failed.join("\n"));
 }
