@@ -64,8 +64,12 @@ impl Membership {
         self.of_assignment = self.generation.clone();
     }
 
-    /// Returns the generation that the member names for the partitions that it has.
+    /// Returns the generation that the member names for the partitions that it has. The subscriptions of kafka-python and
+    /// kafkajs have version 0, which names none. So these members join again with the same bytes.
     pub(crate) fn generation_of_owned(&self, cx: &Context) -> GenerationId {
+        if matches!(cx.config.library, ClientLibrary::KafkaPython | ClientLibrary::Kafkajs) {
+            return Generation::none().id;
+        }
         match cx.config.policy.owned_partitions {
             OwnedPartitions::PerPartitionGeneration => self.generation.id,
             OwnedPartitions::MaxGenerationOnly => self.of_assignment.id,
