@@ -1,5 +1,7 @@
 //! Gives observers the events of the broker.
 
+use retrial_events::KnownProducer;
+use retrial_log::Log;
 use retrial_protocol::batch::starts_with_partial;
 
 use crate::prelude::*;
@@ -32,6 +34,20 @@ pub(crate) fn replicated(records: &[u8]) -> impl Iterator<Item = LogChange> {
             checksum: header.crc,
         })
     })
+}
+
+/// Returns what the log knows of its producers, after it has built that state again.
+pub(crate) fn producers_rebuilt(log: &Log) -> LogChange {
+    let producers = log.active_producers().map(|producer| KnownProducer {
+        id: producer.id.0,
+        last: producer.last_offset,
+        open_from: producer.transaction_start,
+    });
+    LogChange::ProducersRebuilt {
+        start: log.start_offset(),
+        producers: producers.collect(),
+        aborted: log.abort_markers().collect(),
+    }
 }
 
 /// Returns the number of records of a batch.

@@ -17,7 +17,7 @@ mod replica;
 mod share;
 mod transaction;
 
-pub use batch::BatchAt;
+pub use batch::{BatchAt, KnownProducer, TransactionPart};
 pub use broker::BrokerEvent;
 pub use client::{ClientEvent, CommitKind};
 pub use event::Event;

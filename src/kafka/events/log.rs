@@ -5,7 +5,7 @@ use std::sync::Arc;
 use retrial_types::Offset;
 use serde::Serialize;
 
-use super::BatchAt;
+use super::{BatchAt, KnownProducer, TransactionPart};
 
 /// A change of one partition's log on one broker.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -26,6 +26,8 @@ pub enum LogChange {
         checksum: u32,
         producer_id: i64,
         base_sequence: i32,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        transaction: Option<TransactionPart>,
     },
     /// A leader recognised a retry and answered with the offsets of the first append.
     Deduplicated {
@@ -70,4 +72,24 @@ pub enum LogChange {
         last: Offset,
         how: Arc<str>,
     },
+    /// A recovery or a truncation has built the state of the producers again. The log starts at `start`, and `aborted` has
+    /// the offsets of the markers in its index of aborted transactions.
+    ProducersRebuilt {
+        start: Offset,
+        producers: Vec<KnownProducer>,
+        aborted: Vec<Offset>,
+    },
+}
+
+impl LogChange {
+    /// Returns the batch that came into the log, if one did.
+    pub fn batch(&self) -> Option<BatchAt> {
+        let (LogChange::Appended { base_offset, records, epoch, checksum, .. }
+        | LogChange::Replicated { base_offset, records, epoch, checksum }) = *self
+        else {
+            return None;
+        };
+        let last = base_offset + (i64::from(records) - 1);
+        Some(BatchAt { base: base_offset, last, epoch, checksum })
+    }
 }

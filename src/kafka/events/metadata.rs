@@ -55,6 +55,19 @@ pub enum PartitionChange {
     },
 }
 
+impl PartitionChange {
+    /// Returns the partition epoch that the decision begins, if it names that.
+    pub fn partition_epoch(&self) -> Option<i32> {
+        match self {
+            PartitionChange::Created { partition_epoch, .. }
+            | PartitionChange::Elected { partition_epoch, .. }
+            | PartitionChange::IsrShrunk { partition_epoch, .. }
+            | PartitionChange::IsrGrown { partition_epoch, .. } => Some(*partition_epoch),
+            PartitionChange::ReplicasChanged { .. } => None,
+        }
+    }
+}
+
 /// A decision on the cluster's topics and brokers.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]

@@ -49,6 +49,11 @@ impl CheckedBatch {
         &self.header
     }
 
+    /// Returns the end of a transaction that the batch brings, if it is a marker.
+    pub fn marker(&self) -> Option<EndTransactionMarker> {
+        self.marker
+    }
+
     /// Checks the batch if that takes little time, as it nearly always does; `None` if it has many bytes to unpack.
     pub fn if_quick(
         records: &Bytes,

@@ -357,6 +357,11 @@ impl Log {
         }
     }
 
+    /// Returns the offset before which this process has synced the log.
+    pub fn synced_end(&self) -> Offset {
+        self.flush.synced
+    }
+
     /// Ends a flush: moves the recovery point, or poisons the log.
     pub fn flush_done(
         &mut self,

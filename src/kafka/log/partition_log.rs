@@ -144,6 +144,12 @@ impl Log {
         self.producers.active()
     }
 
+    /// Returns the offsets of the markers in the index of aborted transactions, ascending.
+    pub fn abort_markers(&self) -> impl Iterator<Item = Offset> {
+        let entries = self.segments.iter().flat_map(|segment| segment.aborted.entries());
+        entries.map(|aborted| aborted.last_offset)
+    }
+
     /// Begins to verify a transaction before a client's first append to it. Returns `None` if the transaction is open
     /// here already, or this log needs no verification.
     ///

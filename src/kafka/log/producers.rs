@@ -59,6 +59,8 @@ pub struct ActiveProducer {
     pub epoch: ProducerEpoch,
     /// -1 if nothing was written in the epoch.
     pub last_sequence: Sequence,
+    /// `None` if nothing was written in the epoch.
+    pub last_offset: Option<Offset>,
     pub last_timestamp: Timestamp,
     /// Of the transaction coordinator; -1 without transactions.
     pub coordinator_epoch: i32,
@@ -247,6 +249,7 @@ impl Producers {
             id,
             epoch: entry.epoch,
             last_sequence: entry.last_sequence(),
+            last_offset: entry.last_batch().map(|batch| batch.last_offset),
             last_timestamp: entry.last_timestamp,
             coordinator_epoch: entry.coordinator_epoch,
             transaction_start: entry.transaction_start,

@@ -13,7 +13,7 @@ use rustc_hash::{FxBuildHasher, FxHashMap as HashMap, FxHashSet as HashSet};
 use super::incarnations::{Incarnation, Incarnations};
 use super::loads::Loads;
 use super::{
-    causes::Tenures, faults::FaultModel, mistakes::Mistake, replicas::ReplicaModel,
+    causes::Tenures, faults::FaultModel, mistakes::Checked, replicas::ReplicaModel,
     transactions::Transactions,
 };
 
@@ -148,8 +148,9 @@ pub struct Index<'a> {
     pub(super) cut_short: Option<&'a Event>,
     /// The last time that the trial stood still.
     pub(super) stood_still: Option<EventId>,
-    /// Found when the first violation needs its cause.
-    pub(super) mistakes: OnceCell<Vec<Mistake>>,
+    /// The mistakes that show in single events, and those that only the end shows. Each are searched when first needed.
+    pub(super) mistakes: OnceCell<Checked>,
+    pub(super) remains: OnceCell<Checked>,
 }
 
 impl<'a> Index<'a> {
@@ -197,6 +198,7 @@ impl<'a> Index<'a> {
             cut_short: None,
             stood_still: None,
             mistakes: OnceCell::new(),
+            remains: OnceCell::new(),
         };
         history.events.iter().for_each(|event| index.take(event));
         index
@@ -371,7 +373,7 @@ impl<'a> Index<'a> {
         }
     }
 
-    fn is_compacted(&self, partition: &TopicPartition) -> bool {
+    pub(super) fn is_compacted(&self, partition: &TopicPartition) -> bool {
         self.history.setup.topics.get(&partition.topic.0).is_some_and(|topic| topic.compacted)
     }
 

@@ -151,7 +151,7 @@ pub fn check(index: &Index<'_>, guarantee: Guarantee, of: &str) -> Verdict {
             let why = "no replica may lead it without an unclean election";
             Verdict::unknown(format!("{partition} could not be read at the end: {why}"))
         }
-        (Verdict::Violated { violations }, _) => {
+        (Verdict::Violated { violations }, _) if guarantee != Guarantee::ProtocolKept => {
             let violations = violations.into_iter().map(|it| or_lost_metadata(index, it));
             let violations = violations.map(|it| mistakes::or_mistake(index, of, it)).collect();
             Verdict::Violated { violations }

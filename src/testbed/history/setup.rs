@@ -20,6 +20,10 @@ pub struct Setup {
     pub apache_kafka: bool,
     /// How long a coordinator may rightly keep a simulated member that is gone.
     pub longest_session: Duration,
+    /// True if leaders do not ask whether a batch is part of an open transaction (KIP-890).
+    pub skips_verification: bool,
+    /// How long a leader keeps what it knows of an idle producer.
+    pub producer_id_expiration: Duration,
     /// True if a client is a real program.
     pub has_programs: bool,
     /// Names of the historical behaviours that were switched on.
@@ -92,6 +96,8 @@ pub struct GroupSetup {
     pub instance_ids: IndexMap<Arc<str>, Arc<str>>,
     /// True if its members look for the topics of a regular expression only when they start.
     pub matches_once: bool,
+    /// True if each generation of the classic protocol assigns all partitions: its members give them up before they join.
+    pub is_eager: bool,
     /// `share.delivery.count.limit`, if it is a share group.
     pub delivery_limit: Option<i16>,
 }

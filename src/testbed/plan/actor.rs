@@ -253,7 +253,8 @@ pub enum OnSendError {
 pub enum ProducerExit {
     /// The program calls close(), which first sends all records in the buffer.
     Close,
-    /// The program ends without flush() or close(). The records in the buffer are never sent.
+    /// The program ends without flush() or close(). The records in the buffer are never sent, and a transaction that
+    /// has not got all of its records stays open.
     Abandon,
 }
 

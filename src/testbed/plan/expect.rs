@@ -192,6 +192,9 @@ pub enum Cause {
     /// Retention deleted the record before retention.ms had passed, because the record's timestamp or the broker's clock
     /// was wrong. Or a broker deleted more records than an operator had named.
     DeletedEarly,
+    /// A replica was away for longer than delete.retention.ms, and missed the marker of a transaction, which its leader had
+    /// removed by then. On that replica the producer's next marker decides on the records.
+    MarkerMissed,
     /// The program could not start its work: its client was refused, or its coordinator did not answer.
     CouldNotStart,
     /// The program itself stood still, so its client could not send the record in time.
@@ -272,7 +275,7 @@ pub enum Cause {
     WrongAnswer,
     /// A bug: the leader took a new batch for the retry of an earlier one, and did not append it.
     TakenForDuplicate,
-    /// A bug: compaction removed the last committed record of a key.
+    /// A bug: compaction removed the last committed record of a key, or a marker whose records are still there.
     RemovedByCompaction,
     /// A bug: a broker gave a consumer a record above its high watermark.
     ReadAboveHighWatermark,
@@ -294,6 +297,10 @@ pub enum Cause {
     TransactionNotEnded,
     /// A bug: the records of a transaction count otherwise than its program was told.
     WrongOutcome,
+    /// A bug: Kafka took a record, a commit or a marker from a producer or a coordinator that another had replaced.
+    NotFenced,
+    /// A bug: a leader finished a record of a share group that no member had finished, or forgot an acknowledgement.
+    WrongShareState,
     /// The history shows no single cause.
     Unexplained,
 }

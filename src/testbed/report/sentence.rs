@@ -61,6 +61,7 @@ sentences! {
         StartMoved { offset } "{partition} starts at {offset}";
         Cleaned { upto } "compacts {partition} up to {upto}";
         Damaged { base, last, how } "{how} in the batch {partition}@{base}..{last}";
+        ProducersRebuilt { producers } "knows {} of {partition}", count(producers.len(), "producer");
         Found { batches } "{partition} is found on the disk, ending at {}", batches.last().map_or(0, |batch| batch.last.0 + 1);
     }
     EventKind::Replica { partition, change }, change: ReplicaChange {

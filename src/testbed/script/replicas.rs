@@ -4,7 +4,7 @@
 //! ```text
 //! c makes b1,b2,b3            the controller: replicas, all in sync, led by the first in epoch 0
 //! c elects b2 unclean         in the next epoch; `nobody` is a leader too
-//! c shrinks b1,b2             the ISR, in the next partition epoch; `grows` likewise
+//! c shrinks b1,b2             the ISR, in the next partition epoch; `grows` likewise, after the leader's request unless `unasked`
 //! c deletes orders            the topic
 //! c registers b1              `unfences` likewise
 //! c assigns b4,b2             other replicas, by a reassignment
@@ -105,6 +105,17 @@ impl Script {
                 let isr = names(words[0]);
                 let partition_epoch = self.epochs.1;
                 let was = std::mem::replace(&mut self.isr, isr.clone());
+                if let Some(leader) =
+                    self.leader.as_ref().filter(|_| verb == "grows" && words.len() == 1)
+                {
+                    let joining =
+                        isr.iter().filter(|member| !was.contains(member)).cloned().collect();
+                    self.event(
+                        leader,
+                        ReplicaChange::IsrChangeAsked { joining, leaving: Vec::new() }
+                            .of(of.clone()),
+                    );
+                }
                 let change = match verb {
                     "shrinks" => PartitionChange::IsrShrunk { isr, was, partition_epoch },
                     _ => PartitionChange::IsrGrown { isr, was, partition_epoch },
@@ -208,6 +219,7 @@ fn came(batch: BatchAt, is_taken: bool) -> LogChange {
             checksum,
             producer_id: -1,
             base_sequence: -1,
+            transaction: None,
         },
         false => LogChange::Replicated { base_offset: base, records: 1, epoch, checksum },
     }

@@ -29,7 +29,7 @@ use retrial_types::{Offset, Timestamp, TopicPartition};
 /// Returns the history that the lines describe. `orders` has two partitions; `shop` and `till` send. `billing` has the
 /// members `billing/1` and `billing/2` and appends its effects. A line of its own changes that: `acks-1`, `upserts`, `produces` (to
 /// `refunds`), `reads-committed`, `keeps-a-minute` (`retention.ms`), `deletes-before-1` (an operator), `shares-an-instance-id`, `is-static`, `compacts-orders`, `is-a-program`, `hides-its-work`,
-/// `matches-once`, `is-a-share-group` (with two deliveries at most). On the
+/// `matches-once`, `is-eager`, `is-a-share-group` (with two deliveries at most). On the
 /// compacted topic the number of a record is its key, those of `eraser` are tombstones, and these stay for a minute.
 pub fn history_of(text: &str) -> History {
     let mut script = Script {
@@ -108,6 +108,7 @@ fn setup(text: &str) -> Setup {
         reconfigured_by: Vec::new(),
         read_committed: says(text, "reads-committed"),
         matches_once: says(text, "matches-once"),
+        is_eager: says(text, "is-eager"),
         delivery_limit: says(text, "is-a-share-group").then_some(2),
     };
     Setup {
@@ -116,6 +117,7 @@ fn setup(text: &str) -> Setup {
         groups: [("billing".into(), billing)].into(),
         voters: vec!["b1".into(), "b2".into(), "b3".into()],
         min_insync_replicas: 1,
+        producer_id_expiration: Duration::from_secs(60),
         has_programs: says(text, "is-a-program") || says(text, "hides-its-work"),
         ..Setup::default()
     }
@@ -297,6 +299,7 @@ impl Script {
                     checksum: 0,
                     producer_id: 1,
                     base_sequence: 0,
+                    transaction: None,
                 };
                 self.event(node, appended.of(partition));
             }

@@ -3,7 +3,7 @@
 //! ```text
 //! b1 serves 0 committed                  reads the state of orders-0, with its start and the reason for it
 //! b1 locks 0..1 billing/1 1              the first delivery
-//! b1 unlocks 0..1 billing/1 accepted     or `archives`, if the limit of deliveries is reached
+//! b1 unlocks 0..1 billing/1 accepted     or `archives`, if it is given up; a number behind says after which delivery
 //! b1 advances 2                          all records before it are finished
 //! billing/1 is-told 0..1 accepted        its acknowledgement has succeeded
 //! ```
@@ -34,7 +34,7 @@ impl Script {
             },
             "unlocks" | "archives" => GroupChange::Settled {
                 client: words[1].into(),
-                records: records(1),
+                records: records(words.get(3).map_or(2, |delivery| delivery.parse().unwrap())),
                 how: settlement(words[2]),
                 is_given_up: verb == "archives",
             },

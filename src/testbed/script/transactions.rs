@@ -12,12 +12,14 @@
 //! b1 decides till-1 abort timeout       as a coordinator, and why: `asked`, `timeout`, `replaced`
 //! b1 lacks-marker till-1 orders-0 NotEnoughReplicasException   the partition did not take it
 //! b1 gets-marker till-1 orders-0        it took the marker after such an error
+//! b1 takes 7@0..1 7@2:commit            as the leader of orders-0, a batch and a marker of producer 7
+//! b1 rebuilds 7=1~0 8=-~- 2             producer 7 has its last record at 1 and is open from 0; an abort is listed at 2
 //! b1 holds orders-0 3 7@0..1 7@2:commit the last stable offset, and the batches and markers of producers by their id
 //! ```
 
 use retrial_history::{
-    EventId, FinalEvent, Outcome, ProgramEvent, TransactionChange, TransactionResult,
-    TransactionalBatch,
+    EventId, FinalEvent, KnownProducer, LogChange, Outcome, ProgramEvent, TransactionChange,
+    TransactionPart, TransactionResult, TransactionalBatch,
 };
 use retrial_types::Offset;
 
@@ -44,6 +46,42 @@ fn batch(word: &str) -> TransactionalBatch {
     }
 }
 
+/// Parses a batch, perhaps with the epochs of its producer and its coordinator: `7@2:commit/3/1`.
+fn taken(word: &str) -> LogChange {
+    let mut parts = word.split('/');
+    let batch = batch(parts.next().unwrap());
+    let producer_epoch = parts.next().map_or(0, |epoch| epoch.parse().unwrap());
+    let coordinator_epoch = parts.next().map_or(0, |epoch| epoch.parse().unwrap());
+    LogChange::Appended {
+        base_offset: batch.base,
+        records: (batch.last - batch.base + 1) as u32,
+        epoch: 0,
+        checksum: 0,
+        producer_id: batch.producer_id,
+        base_sequence: 0,
+        transaction: Some(TransactionPart {
+            producer_epoch,
+            marker: batch.marker.map(|it| (it, coordinator_epoch)),
+        }),
+    }
+}
+
+fn rebuilt(words: &[&str]) -> LogChange {
+    let mut producers = Vec::new();
+    let mut aborted = Vec::new();
+    for word in words {
+        match word.split(['=', '~']).collect::<Vec<_>>()[..] {
+            [id, last, open_from] => producers.push(KnownProducer {
+                id: id.parse().unwrap(),
+                last: last.parse().ok().map(Offset),
+                open_from: open_from.parse().ok().map(Offset),
+            }),
+            _ => aborted.push(offset(word)),
+        }
+    }
+    LogChange::ProducersRebuilt { start: Offset(0), producers, aborted }
+}
+
 impl Script {
     /// True if the line was about transactions.
     pub(crate) fn transact(&mut self, node: &str, verb: &str, words: &[&str]) -> bool {
@@ -62,6 +100,16 @@ impl Script {
                 let last_stable = offset(words[1]);
                 let batches = words[2..].iter().copied().map(batch).collect();
                 self.event(node, FinalEvent::Transactions { partition, last_stable, batches });
+                return true;
+            }
+            "takes" => {
+                for word in words {
+                    self.event(node, taken(word).of(partition("orders-0")));
+                }
+                return true;
+            }
+            "rebuilds" => {
+                self.event(node, rebuilt(words).of(partition("orders-0")));
                 return true;
             }
             "makes" if words.len() == 3 => {

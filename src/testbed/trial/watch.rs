@@ -192,7 +192,9 @@ fn name_of_log(partition: &TopicPartition, change: &LogChange) -> Option<EventNa
         LogChange::AppendRejected { .. } => EventName::AppendRejected,
         LogChange::StartMoved { .. } | LogChange::Restarted { .. } => EventName::LogStartMoved,
         LogChange::Cleaned { .. } => EventName::Compacted,
-        LogChange::Found { .. } | LogChange::Damaged { .. } => return None,
+        LogChange::Found { .. }
+        | LogChange::Damaged { .. }
+        | LogChange::ProducersRebuilt { .. } => return None,
     })
 }
 

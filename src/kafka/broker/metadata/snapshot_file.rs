@@ -102,7 +102,12 @@ pub(crate) fn encode(
     }
     let footer = SnapshotFooterRecord::default().with_version(VERSION);
     writer.put_control(FOOTER, encoded(&footer));
-    writer.bytes.freeze()
+    let bytes = writer.bytes.freeze();
+    assert!(
+        decode(bytes.clone()).is_ok_and(|read| read.image == *image),
+        "a snapshot of the metadata does not give back the image of which it was made"
+    );
+    bytes
 }
 
 /// The kind of a batch's control record, and the record; `None` for a batch of another kind.

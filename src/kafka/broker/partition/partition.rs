@@ -1,5 +1,6 @@
 //! One partition on this broker: its log and its replica, the requests that wait for it, and when its log is flushed.
 
+use retrial_events::TransactionPart;
 use std::{
     ops::{Deref, DerefMut},
     sync::atomic::Ordering,
@@ -306,7 +307,7 @@ impl Partition {
             let base_sequence = checked.header().base_sequence.0;
             self.observe(LogChange::Deduplicated { base_offset: info.first_offset, base_sequence });
         } else {
-            self.observe_append(checked.header(), epoch, &info);
+            self.observe_append(&checked, epoch, &info);
             if is_replicated {
                 self.wake_followers();
             }
@@ -335,7 +336,12 @@ impl Partition {
         }
     }
 
-    fn observe_append(&self, header: &BatchHeader, leader_epoch: LeaderEpoch, info: &AppendInfo) {
+    fn observe_append(&self, batch: &CheckedBatch, leader_epoch: LeaderEpoch, info: &AppendInfo) {
+        let header = batch.header();
+        let part = TransactionPart {
+            producer_epoch: header.producer_epoch.0,
+            marker: batch.marker().map(|marker| (marker.result, marker.coordinator_epoch)),
+        };
         self.observe(LogChange::Appended {
             base_offset: info.first_offset,
             records: count(info.first_offset, info.last_offset),
@@ -343,6 +349,7 @@ impl Partition {
             checksum: info.checksum,
             producer_id: header.producer_id.0,
             base_sequence: header.base_sequence.0,
+            transaction: header.attributes.is_transactional().then_some(part),
         });
     }
 
@@ -388,6 +395,8 @@ impl Partition {
         let done = self.log().flush_done(pending, result, context.now());
         match &done {
             Ok(()) => {
+                // The log may have been truncated meanwhile.
+                let upto = upto.min(self.log().synced_end());
                 self.observe(LogChange::Flushed { upto });
                 self.acknowledged_end_moved();
                 // There may be new epochs since the file of epochs was written.

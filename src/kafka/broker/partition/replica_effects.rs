@@ -178,6 +178,9 @@ impl PartitionState {
                 _ => LogChange::Truncated { from, to },
             };
             self.report_log(partition, change, after);
+            if result.is_ok() {
+                self.report_log(partition, crate::events::producers_rebuilt(&self.log), after);
+            }
             // Nothing is clean in a log that starts again.
             after.truncated = Some(if start == to { Offset(0) } else { to });
             after.changed = true;

@@ -120,7 +120,7 @@ impl PartitionOpener {
         } else {
             // Records up to here are known to be committed. Replication finds out about the others.
             log.restore_high_watermark(files.high_watermark(&id));
-            self.observe_recovery(&id, log.end_offset(), &recovery);
+            self.observe_recovery(&id, &log, &recovery);
         }
         let syncs_cut = recovery.cut.is_some() && log.syncs_cuts();
         let replica = self.new_replica();
@@ -143,9 +143,11 @@ impl PartitionOpener {
         })
     }
 
-    fn observe_recovery(&self, id: &TopicPartition, end: Offset, recovery: &Recovery) {
+    fn observe_recovery(&self, id: &TopicPartition, log: &Log, recovery: &Recovery) {
         warn_of_cut(self.logs.context.config.broker_id, id, recovery);
         let cut_bytes = recovery.cut.map_or(0, |cut| cut.bytes);
-        self.logs.context.events.observe(LogChange::Recovered { end, cut_bytes }.of(id.clone()));
+        let events = &self.logs.context.events;
+        events.observe(LogChange::Recovered { end: log.end_offset(), cut_bytes }.of(id.clone()));
+        events.observe(crate::events::producers_rebuilt(log).of(id.clone()));
     }
 }

@@ -158,7 +158,7 @@ impl Commits {
             if self.revocation.retry_at > cx.now {
                 return false;
             }
-            if !cx.is_cooperative() {
+            if !cx.config.is_cooperative() {
                 cx.subscription.mark_pending_revocation(&cx.subscription.assignment());
             }
             let positions = cx.subscription.positions_to_commit(cx.config.library);

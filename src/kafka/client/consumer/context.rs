@@ -1,6 +1,6 @@
 //! The parts of a consumer that its request managers share: connections, the subscription, time and retries.
 
-use retrial_config::{AssignorKind, ConsumerConfig, GroupProtocol, OffsetReset};
+use retrial_config::{ConsumerConfig, OffsetReset};
 
 use super::{
     request::{Generation, Request},
@@ -105,13 +105,6 @@ impl Context {
             OffsetReset::Latest => Some(ResetStrategy::Latest),
             OffsetReset::None => None,
         }
-    }
-
-    /// True if members keep partitions during a rebalance (`RebalanceProtocol.COOPERATIVE`). In a classic group all
-    /// assignors must support that.
-    pub(crate) fn is_cooperative(&self) -> bool {
-        self.config.group_protocol == GroupProtocol::Consumer
-            || self.config.assignors.iter().all(|kind| *kind == AssignorKind::CooperativeSticky)
     }
 
     /// Requests metadata for the subscribed and assigned topics. The group's leader also needs the other members'

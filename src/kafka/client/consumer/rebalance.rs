@@ -410,7 +410,7 @@ fn prepare(cx: &mut Context, membership: &mut Membership) -> Option<Callback> {
     membership.set_needs_join_prepare(false);
     cx.subscription.set_group_topics(SortedSet::new());
     let mut partitions = cx.subscription.assignment();
-    if cx.is_cooperative() && !membership.is_lost() {
+    if cx.config.is_cooperative() && !membership.is_lost() {
         partitions.retain(|partition| !cx.subscription.subscribed(&partition.topic));
     }
     if partitions.is_empty() {

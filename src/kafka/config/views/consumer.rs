@@ -131,6 +131,13 @@ impl ConsumerConfig {
         self.isolation_level == IsolationLevel::ReadCommitted
     }
 
+    /// True if members keep partitions during a rebalance (`RebalanceProtocol.COOPERATIVE`). In a classic group all
+    /// assignors must support that.
+    pub fn is_cooperative(&self) -> bool {
+        self.group_protocol == GroupProtocol::Consumer
+            || self.assignors.iter().all(|kind| *kind == AssignorKind::CooperativeSticky)
+    }
+
     /// Refuses the settings that Kafka's constructor refuses with `ConfigException`.
     pub fn from_settings(settings: &Settings) -> Result<Self, Vec<ConfigError>> {
         let group_protocol = protocol(settings)?;

@@ -5,7 +5,8 @@
 
 use retrial_history::{
     ClientEvent, DecisionReason, Event, EventId, EventKind, GroupChange, LeaveReason, MachineEvent,
-    NO_ANSWER, NodeName, PROGRAM_FAILED, ProgramEvent, TransactionChange, UNTRACED_EFFECT,
+    NO_ANSWER, NodeName, PROGRAM_FAILED, PositionReason, ProgramEvent, TransactionChange,
+    UNTRACED_EFFECT,
 };
 use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
@@ -56,7 +57,32 @@ pub(crate) fn why_behind(
         .or_else(|| not_committed(index, group, partition))
         .or_else(|| joins_in_a_loop(index, group))
         .or_else(|| absent_static_member(index, group))
+        .or_else(|| position_of_deleted_topic(index, group, partition))
         .unwrap_or_else(|| Cause::Unexplained.into())
+}
+
+/// Checks whether the group began a topic that was made again at a commit for the old one, and got no record since. That
+/// commit has a leader epoch of the old topic, and a consumer ignores all metadata with a lower one.
+fn position_of_deleted_topic(
+    index: &Index<'_>,
+    group: &str,
+    partition: &TopicPartition,
+) -> Option<Reason> {
+    let incarnation = index.incarnations.last(partition);
+    let position = index.positions_in(group, partition, incarnation).last()?;
+    let Some(ClientEvent::PositionSet { offset, why: PositionReason::Committed, .. }) =
+        position.kind.client()
+    else {
+        return None;
+    };
+    let mut polls =
+        index.delivered_to(group).filter(|(_, record, _)| record.partition == *partition);
+    let is_stuck = index.incarnations.is_again(partition, incarnation)
+        && *offset > Offset(0)
+        && !polls.any(|(poll, ..)| incarnation.has(poll.id));
+    let created = index.history.event(incarnation.created());
+    is_stuck
+        .then(|| Reason::new(Cause::TopicDeleted, [shown(index, created), shown(index, position)]))
 }
 
 /// Returns why the group has no generation with all of its members.
@@ -148,7 +174,7 @@ fn why_it_holds_up(
         return None;
     }
     if withdrawal(event) == Some(&LeaveReason::PollTimeout) {
-        return Some(Cause::PollTimeout);
+        return times_out_still(later, event).then_some(Cause::PollTimeout);
     }
     match &event.kind {
         EventKind::Program(ProgramEvent::ProcessingFailed { partition, offset, .. }) => {
@@ -163,6 +189,16 @@ fn why_it_holds_up(
         }
         _ => None,
     }
+}
+
+/// False if this was the only time that `max.poll.interval.ms` passed, and the member has joined again.
+fn times_out_still(later: &[Event], timeout: &Event) -> bool {
+    let mut own = later.iter().filter(|event| event.node == timeout.node && event.id > timeout.id);
+    let has_joined =
+        own.any(|event| matches!(event.kind.client(), Some(ClientEvent::Joined { .. })));
+    let timeouts =
+        later.iter().filter(|event| withdrawal(event) == Some(&LeaveReason::PollTimeout));
+    !has_joined || timeouts.count() > 1
 }
 
 /// The same for an error of this name.

@@ -43,5 +43,5 @@ pub(crate) use reason::Reason;
 pub(crate) use refused::{GivenUp, why_given_up, why_never_sent, why_not_started, why_uncommitted};
 pub(crate) use shares::{Hold, Queue};
 pub(crate) use tenures::{Tenures, withdrawal};
-pub(crate) use transactions::{why_it_counts, why_it_is_aborted};
+pub(crate) use transactions::{refused_marker, why_it_counts, why_it_is_aborted};
 pub(crate) use words::{said, said_end, shown};

@@ -27,7 +27,12 @@ pub(crate) fn why_it_counts(
                 let node = &index.history.event(event).node;
                 let id = transaction.transactional_id;
                 let says = format!("{node} became the producer with transactional.id {id}");
-                Some((Cause::ProducerForgotten, event, says))
+                let expiration = index.history.setup.producer_id_expiration.as_nanos();
+                let may_forget = index.incarnations.have_deletions()
+                    || index.is_compacted(partition)
+                    || u128::from(index.history.event(late).at) >= expiration;
+                let cause = if may_forget { Cause::ProducerForgotten } else { Cause::LateAppend };
+                Some((cause, event, says))
             }
             None if late > transaction.over => {
                 let says = format!("{} was over", transaction.name());
@@ -210,7 +215,7 @@ pub(super) fn why_outdated(
 
 /// Returns the error because of which the producer's transaction before this moment still lacks a marker. The records of
 /// its next transaction have to wait for that.
-pub(super) fn refused_marker<'a>(
+pub(crate) fn refused_marker<'a>(
     index: &Index<'a>,
     node: &str,
     then: EventId,

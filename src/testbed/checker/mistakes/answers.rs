@@ -10,9 +10,10 @@ use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
-use super::{mistake::Checked, watermarks::Watermarks};
+use super::mistake::{Checked, may_have_losses};
+use super::watermarks::Watermarks;
 use crate::{Violation, index::Index, verdict::at};
-use crate::{causes::TRANSACTIONS_TOPIC, loads::OFFSETS_TOPIC};
+use crate::{causes::TRANSACTIONS_TOPIC, loads::OFFSETS_TOPIC, replicas::METADATA};
 
 /// The appends to the topic of one kind of coordinators.
 #[derive(Default)]
@@ -21,14 +22,15 @@ struct Appends<'a> {
     waiting: SortedMap<&'a TopicPartition, VecDeque<(Offset, EventId)>>,
     /// The last one that is committed.
     committed: Option<EventId>,
-    is_seen: bool,
+    /// The last one of all.
+    last: Option<EventId>,
 }
 
 impl<'a> Appends<'a> {
     fn take(&mut self, event: &'a Event, partition: &'a TopicPartition, marks: &Watermarks<'_>) {
         match &event.kind {
             EventKind::Log { change: LogChange::Appended { base_offset, .. }, .. } => {
-                self.is_seen = true;
+                self.last = Some(event.id);
                 match marks.of(partition) {
                     Some(_) => {
                         let waiting = self.waiting.entry(partition).or_default();
@@ -52,7 +54,7 @@ impl<'a> Appends<'a> {
 
     /// True if nothing that was appended after this event is committed.
     fn has_none_since(&self, event: EventId) -> bool {
-        self.is_seen && self.committed.is_none_or(|committed| committed < event)
+        self.last.is_some() && self.committed.is_none_or(|committed| committed < event)
     }
 }
 
@@ -67,12 +69,21 @@ struct Answers<'a> {
     acked: HashMap<&'a NodeName, EventId>,
     /// The sends that failed for certain.
     failed: HashMap<&'a RecordId, EventId>,
+    /// The first request of each leader for another ISR that has no answer yet.
+    asking: HashMap<(&'a NodeName, &'a TopicPartition), EventId>,
+    /// The last partition epoch that the committed metadata has shown.
+    partition_epochs: HashMap<&'a TopicPartition, i32>,
+    /// The last time that a high watermark of the metadata log rose.
+    metadata_committed: Option<EventId>,
 }
 
 pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
     let mut answers = Answers::default();
     for event in &index.history.events {
         answers.marks.take(event);
+        if let Some((partition, change)) = event.kind.replica() {
+            answers.of_controller(event, partition, change, checked);
+        }
         match &event.kind {
             EventKind::Log { partition, .. } | EventKind::Replica { partition, .. } => {
                 match partition.topic.as_str() {
@@ -82,6 +93,9 @@ pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
                     }
                     _ => {}
                 }
+            }
+            EventKind::Partition { partition, change } => {
+                answers.partition_epochs.extend(change.partition_epoch().map(|it| (partition, it)));
             }
             EventKind::Program(of_program) => {
                 answers.of_producer(index, event, of_program, checked)
@@ -113,15 +127,32 @@ impl<'a> Answers<'a> {
                 if setup.is_none_or(|producer| &*producer.acks != "all") {
                     return;
                 }
+                if *offset < Offset(0) {
+                    return without_offset(index, event, record, partition, checked);
+                }
                 if let Some(behind) = self.marks.lacks(partition, *offset) {
                     let place = at(partition, *offset);
-                    let what = format!("{record} was acked at {place}, above the high watermark");
-                    let violation = Violation::new("early-answer", &*what, Cause::AnsweredEarly);
+                    let mut logged =
+                        index.logs.get(partition).into_iter().flat_map(|log| log.records);
+                    // Another offset is no early answer if the record was committed there.
+                    let other = logged.find(|it| it.id.as_ref() == Some(record));
+                    let other = other.filter(|it| self.marks.lacks(partition, it.offset).is_none());
+                    let (cause, but) = match other {
+                        Some(other) => {
+                            (Cause::WrongAnswer, format!("and is at offset {}", other.offset))
+                        }
+                        None => (Cause::AnsweredEarly, "above the high watermark".to_owned()),
+                    };
+                    let what = format!("{record} was acked at {place}, {but}");
+                    let violation = Violation::new("early-answer", &*what, cause);
                     checked.add(None, violation.with([behind]).because(event.id, what).of([place]));
                 }
             }
             ProgramEvent::SendEnded { record, outcome: Outcome::Failed { .. }, .. } => {
                 self.failed.insert(record, event.id);
+            }
+            ProgramEvent::OffsetsSent { outcome: Outcome::Ok, .. } => {
+                self.acked.insert(node, event.id);
             }
             ProgramEvent::TransactionBegun => {
                 self.acked.remove(node);
@@ -130,16 +161,61 @@ impl<'a> Answers<'a> {
                 result: TransactionResult::Commit,
                 outcome: Outcome::Ok,
             } => {
-                let Some(acked) = self.acked.remove(node) else { return };
+                self.committed(index, event, checked);
+            }
+            _ => {}
+        }
+    }
+
+    /// Checks that the outcome of a confirmed transaction is replicated.
+    fn committed(&mut self, index: &Index<'_>, event: &'a Event, checked: &mut Checked) {
+        let node = &event.node;
+        let Some(acked) = self.acked.remove(node) else { return };
+        checked.examined += 1;
+        if !self.transactions.has_none_since(acked) {
+            return;
+        }
+        let (cause, lacks) = match self.transactions.last > Some(acked) {
+            true => (Cause::AnsweredEarly, "replicated"),
+            false => (Cause::WrongOutcome, "written"),
+        };
+        let what = format!("a transaction of {node} was confirmed, and no outcome is {lacks}");
+        let violation = Violation::new("early-answer", &*what, cause)
+            .because(acked, "its last write was acked")
+            .because(event.id, what);
+        checked.add(index.group_of(node), violation);
+    }
+
+    /// Checks that the controller confirms a new ISR only when it has committed something since the request.
+    fn of_controller(
+        &mut self,
+        event: &'a Event,
+        partition: &'a TopicPartition,
+        change: &ReplicaChange,
+        checked: &mut Checked,
+    ) {
+        let replica = (&event.node, partition);
+        match change {
+            ReplicaChange::HighWatermark { .. } if partition.topic.as_str() == METADATA => {
+                self.metadata_committed = Some(event.id);
+            }
+            ReplicaChange::IsrChangeAsked { .. } => {
+                self.asking.entry(replica).or_insert(event.id);
+            }
+            ReplicaChange::IsrConfirmed { partition_epoch, .. } => {
+                let Some(asked) = self.asking.remove(&replica) else { return };
+                let is_new =
+                    self.partition_epochs.get(partition).is_some_and(|it| it < partition_epoch);
                 checked.examined += 1;
-                if self.transactions.has_none_since(acked) {
+                if is_new && self.metadata_committed.is_some_and(|committed| committed < asked) {
+                    let node = &event.node;
                     let what = format!(
-                        "a transaction of {node} was confirmed, and no outcome is replicated"
+                        "the controller confirmed an ISR of {partition}, and has not committed it"
                     );
                     let violation = Violation::new("early-answer", &*what, Cause::AnsweredEarly)
-                        .because(acked, "its last record was acked")
+                        .because(asked, format!("{node} asked for another ISR"))
                         .because(event.id, what);
-                    checked.add(index.group_of(node), violation);
+                    checked.add(None, violation.of([at(partition, Offset(0))]));
                 }
             }
             _ => {}
@@ -197,5 +273,26 @@ impl<'a> Answers<'a> {
                 }
             }
         }
+    }
+}
+
+/// Checks that a record that was acknowledged without an offset is in its log. Kafka answers so to an old duplicate.
+fn without_offset(
+    index: &Index<'_>,
+    ack: &Event,
+    record: &RecordId,
+    partition: &TopicPartition,
+    checked: &mut Checked,
+) {
+    let incarnation = index.incarnations.at(partition, ack.id);
+    let is_kept = !incarnation.is_deleted() && ack.id < index.read_back && !may_have_losses(index);
+    let Some(log) = index.logs.get(partition).filter(|log| is_kept && log.is_whole()) else {
+        return;
+    };
+    if log.records.iter().all(|it| it.id.as_ref() != Some(record)) {
+        let what = format!("{record} was acked without an offset, and is not in {partition}");
+        let violation =
+            Violation::new("lost-write", &*what, Cause::WrongAnswer).because(ack.id, what);
+        checked.add(None, violation.of([at(partition, Offset(0))]));
     }
 }

@@ -1,9 +1,10 @@
 //! Judges `protocol-kept`, and gives violations their mistake as a cause.
 
 use retrial_history::FaultKind;
+use retrial_plan::Cause;
 
 use super::mistake::{Checked, has_fault, may_have_losses};
-use super::{answers, reads, remains};
+use super::{answers, assignments, fencing, markers, reads, remains};
 use crate::{Verdict, Violation, index::Index, survival};
 
 /// Checks that brokers, coordinators and clients made no mistake.
@@ -11,13 +12,12 @@ pub(crate) fn protocol_kept(index: &Index<'_>) -> Verdict {
     if let Some(reason) = why_unknown(index) {
         return Verdict::Unknown { reason: reason.into(), is_open: false };
     }
-    let mut checked = in_events(index);
-    if index.stood_still.is_some() {
-        remains::check(index, &mut checked);
-    }
+    let checked = in_events(index);
+    let at_end = index.stood_still.map(|_| &at_end(index).mistakes);
+    let all = checked.mistakes.iter().chain(at_end.into_iter().flatten());
     // The later ones may follow from the first.
-    let first = checked.mistakes.into_iter().min_by_key(|mistake| mistake.at);
-    let violations = Vec::from_iter(first.map(|mistake| mistake.violation));
+    let first = all.filter(|it| !it.is_excused(&checked.mistakes)).min_by_key(|mistake| mistake.at);
+    let violations = Vec::from_iter(first.map(|mistake| mistake.violation.clone()));
     Verdict::of(index, checked.examined, violations, "nothing was written or read")
 }
 
@@ -32,34 +32,51 @@ fn why_unknown(index: &Index<'_>) -> Option<&'static str> {
     }
 }
 
-fn in_events(index: &Index<'_>) -> Checked {
-    let mut checked = Checked::default();
-    answers::check(index, &mut checked);
-    reads::check(index, &mut checked);
-    // Only a wrong clock makes retention come before its time.
-    if index.incarnations.have_deletions()
-        && !has_fault(index, FaultKind::MovedClock)
-        && !may_have_losses(index)
-    {
-        for early in survival::deleted_too_early(index, None) {
-            checked.add(None, early);
+fn in_events<'i>(index: &'i Index<'_>) -> &'i Checked {
+    index.mistakes.get_or_init(|| {
+        let mut checked = Checked::default();
+        if why_unknown(index).is_some() {
+            // A missed marker shows in the logs alone.
+            if !may_have_losses(index) {
+                markers::check(index, &mut checked);
+            }
+            checked.mistakes.retain(|it| it.violation.cause == Cause::MarkerMissed);
+            return checked;
         }
-    }
-    checked
+        answers::check(index, &mut checked);
+        assignments::check(index, &mut checked);
+        reads::check(index, &mut checked);
+        if may_have_losses(index) {
+            return checked;
+        }
+        fencing::check(index, &mut checked);
+        markers::check(index, &mut checked);
+        // Only a wrong clock makes retention come before its time.
+        if index.incarnations.have_deletions() && !has_fault(index, FaultKind::MovedClock) {
+            for early in survival::deleted_too_early(index, None) {
+                checked.add(None, early);
+            }
+        }
+        checked
+    })
+}
+
+fn at_end<'i>(index: &'i Index<'_>) -> &'i Checked {
+    index.remains.get_or_init(|| {
+        let mut checked = Checked::default();
+        if why_unknown(index).is_none() {
+            remains::check(index, &mut checked);
+        }
+        checked
+    })
 }
 
 /// Gives a violation of `of` the first mistake that came before it and concerns it, as its cause.
 pub(crate) fn or_mistake(index: &Index<'_>, of: &str, violation: Violation) -> Violation {
-    let mistakes = index.mistakes.get_or_init(|| {
-        if why_unknown(index).is_some() {
-            return Vec::new();
-        }
-        let mut checked = in_events(index);
-        remains::check(index, &mut checked);
-        checked.mistakes
-    });
-    let related = mistakes.iter().filter(|mistake| {
-        violation.why.iter().any(|evidence| evidence.event >= mistake.at)
+    let mistakes = in_events(index).mistakes.iter().chain(&at_end(index).mistakes);
+    let related = mistakes.filter(|mistake| {
+        (violation.why.is_empty()
+            || violation.why.iter().any(|evidence| evidence.event >= mistake.at))
             && mistake.concerns(index, of, &violation)
     });
     let Some(first) = related.min_by_key(|mistake| mistake.at) else { return violation };

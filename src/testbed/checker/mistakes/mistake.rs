@@ -1,13 +1,14 @@
 //! Defines a mistake, and says when the history is too incomplete to find one.
 
 use retrial_history::{EventId, FaultKind, Loss, MachineEvent};
+use retrial_plan::Cause;
 use retrial_types::TopicPartition;
 
 use crate::{Violation, index::Index};
 
 /// A mistake, with its evidence.
 #[derive(Clone, Debug)]
-pub(crate) struct Mistake {
+pub(super) struct Mistake {
     /// The event from which on it had consequences.
     pub(super) at: EventId,
     /// The group that it concerns. Without one it concerns all that use the partition of its records.
@@ -15,9 +16,9 @@ pub(crate) struct Mistake {
     pub(super) violation: Violation,
 }
 
-/// The mistakes that show in single events, and the number of checks.
+/// Mistakes, and the number of checks.
 #[derive(Default)]
-pub(super) struct Checked {
+pub(crate) struct Checked {
     pub(super) examined: u64,
     pub(super) mistakes: Vec<Mistake>,
 }
@@ -47,8 +48,29 @@ impl Mistake {
         self.violation.records.first().map(|record| &record.partition)
     }
 
+    /// True for a missed marker, and for what follows from it in its partition. Kafka itself does that.
+    pub(super) fn is_excused(&self, all: &[Mistake]) -> bool {
+        all.iter().any(|first| {
+            first.violation.cause == Cause::MarkerMissed
+                && first.at <= self.at
+                && first.partition() == self.partition()
+        })
+    }
+
     /// True if the violation of `of` is in its partition and its group.
     pub(super) fn concerns(&self, index: &Index<'_>, of: &str, violation: &Violation) -> bool {
+        // A missed marker changes only which records count.
+        use Cause::{
+            AbortNotSkipped, MarkerMissed, TransactionNotEnded, Unexplained, WrongOutcome,
+        };
+        if self.violation.cause == MarkerMissed
+            && !matches!(
+                violation.cause,
+                Unexplained | AbortNotSkipped | TransactionNotEnded | WrongOutcome
+            )
+        {
+            return false;
+        }
         let is_there = match (self.partition(), &violation.records[..]) {
             (Some(partition), []) => {
                 Index::is_of(partition, of) || index.topics_of(of).contains(&partition.topic.0)

@@ -8,16 +8,22 @@
 //! |---|---|
 //! | `judge` | the verdict of `protocol-kept`, and the mistake behind a violation |
 //! | `answers` | writes that are confirmed too early, or whose outcome is told wrongly |
+//! | `assignments` | generations that leave a partition out, and records that a share group gives up too early |
+//! | `fencing` | records behind the end of their transaction, and those of a producer that was replaced |
+//! | `markers` | records whose marker is gone from a compacted log |
 //! | `reads` | polls that return what a consumer must not see, or leave out what it must |
 //! | `remains` | what is wrong at the end, and has no other cause |
 
 mod answers;
+mod assignments;
+mod fencing;
 mod judge;
+mod markers;
 mod mistake;
 mod reads;
 mod remains;
 mod watermarks;
 
 pub(super) use judge::{or_mistake, protocol_kept};
-pub(super) use mistake::Mistake;
+pub(super) use mistake::Checked;
 pub(super) use reads::above_high_watermark;

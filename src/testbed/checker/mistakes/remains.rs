@@ -3,15 +3,15 @@
 use retrial_history::{
     ClientEvent, EventId, EventKind, GroupChange, LogChange, MachineEvent, NodeName, ProgramEvent,
 };
-use retrial_plan::{Cause, RecordAt};
+use retrial_plan::{Cause, Guarantee, RecordAt};
 use retrial_types::{SortedMap, TopicPartition};
 
 use super::mistake::{Checked, may_have_losses};
-use crate::compaction::covers;
 use crate::index::{Acked, Index};
 use crate::{
-    Evidence, Verdict, Violation, liveness, positions, survival, transactions, verdict::at,
+    Evidence, Verdict, Violation, liveness, positions, shares, survival, transactions, verdict::at,
 };
+use crate::{causes::refused_marker, compaction::covers, delivery::Ledger};
 
 /// With these a partition may rightly have no owner.
 const LEAVE_NO_OWNER: [Cause; 6] = {
@@ -26,12 +26,15 @@ pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
     let setup = &index.history.setup;
     for (group, _) in setup.groups.iter().filter(|(_, group)| group.delivery_limit.is_none()) {
         for wrong in violations(positions::follow_commits(index, group)) {
-            let cause = match wrong.cause {
-                Cause::Unexplained => Cause::WrongCommittedOffset,
-                Cause::UnfencedCommit => Cause::UnfencedCommit,
-                _ => continue,
-            };
-            checked.add(Some(group), Violation { cause, ..wrong });
+            match wrong.cause {
+                Cause::Unexplained => checked
+                    .add(Some(group), Violation { cause: Cause::WrongCommittedOffset, ..wrong }),
+                // The commit makes all count that its client did since it was no member.
+                Cause::UnfencedCommit => {
+                    checked.add_at(removal_before(index, &wrong), Some(group), wrong)
+                }
+                _ => {}
+            }
         }
     }
     if index.no_end().is_some() {
@@ -39,6 +42,12 @@ pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
     }
     for topic in setup.topics.keys() {
         of_topic(index, topic, checked);
+    }
+    for (group, _) in setup.groups.iter().filter(|(_, group)| group.delivery_limit.is_some()) {
+        of_share_group(index, group, checked);
+    }
+    if let Some(violation) = marker_never_written(index) {
+        checked.add(None, violation);
     }
     for (group, _) in
         setup.groups.iter().filter(|(_, it)| !it.reader && it.delivery_limit.is_none())
@@ -52,13 +61,32 @@ pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
     }
 }
 
+/// Returns the event by which the coordinator had removed the client of this commit, or else the commit.
+fn removal_before(index: &Index<'_>, foreign: &Violation) -> EventId {
+    let commit = index.history.event(foreign.why[0].event);
+    let Some((_, GroupChange::OffsetsPending { client, .. })) = commit.kind.group() else {
+        return commit.id;
+    };
+    let removal = index.history.events[..commit.id.0 as usize].iter().rfind(|event| {
+        matches!(event.kind.group(), Some((_, GroupChange::MemberLeft { client: left, .. })) if left == client)
+    });
+    removal.unwrap_or(commit).id
+}
+
 fn of_topic(index: &Index<'_>, topic: &str, checked: &mut Checked) {
-    for lost in unexplained(survival::acked_records(index, topic)) {
+    for lost in violations(survival::acked_records(index, topic)) {
         let Some(place) = lost.records.first() else { continue };
         let acked = index
             .acked
             .iter()
             .find(|it| at(it.partition, it.offset) == *place && !index.is_in_log(it));
+        // No partition has lost committed records, so the power loss of one replica explains nothing with acks=all.
+        let acked = acked.filter(|acked| {
+            let producer = index.history.setup.producers.get(&acked.record.producer);
+            let is_committed = producer.is_some_and(|producer| &*producer.acks == "all");
+            lost.cause == Cause::Unexplained
+                || is_committed && lost.cause == Cause::UnflushedPowerLoss
+        });
         if let Some((acked, (cause, why))) = acked.and_then(|it| Some((it, why_gone(index, it)?))) {
             checked.add_at(acked.event, None, Violation { cause, ..lost }.with([why]));
         }
@@ -71,6 +99,30 @@ fn of_topic(index: &Index<'_>, topic: &str, checked: &mut Checked) {
     for torn in unexplained(transactions::whole_or_not_at_all(index, topic)) {
         checked.add(None, Violation { cause: Cause::WrongOutcome, ..torn });
     }
+}
+
+fn of_share_group(index: &Index<'_>, group: &str, checked: &mut Checked) {
+    let of_locks = [Guarantee::OneHolder, Guarantee::AcknowledgedIsFinal];
+    let verdicts = of_locks.into_iter().filter_map(|it| shares::judge(index, it, group));
+    let processed = Ledger::processed(index, group).at_least_once();
+    for wrong in verdicts.chain([processed]).flat_map(unexplained) {
+        let since = wrong.why.first().map(|first| first.event).unwrap_or_default();
+        checked.add_at(since, Some(group), Violation { cause: Cause::WrongShareState, ..wrong });
+    }
+}
+
+/// Checks whether the trial hangs while a producer waits for a marker that its partition has refused.
+fn marker_never_written(index: &Index<'_>) -> Option<Violation> {
+    let end = index.stood_still.filter(|_| liveness::hangs(index).is_some())?;
+    let mut running = index.history.setup.producers.keys().filter(|it| index.is_running(it));
+    running.find_map(|producer| {
+        let (refused, error) = refused_marker(index, producer, end)?;
+        let what = format!("a marker of {producer} was refused with {error}, and never written");
+        Some(
+            Violation::new("hanging-transaction", &*what, Cause::TransactionNotEnded)
+                .because(refused.id, what),
+        )
+    })
 }
 
 /// Returns why an acknowledged record is not at its offset, although no replica has lost it.
@@ -140,7 +192,8 @@ fn without_owner(
             says = format!("{node} stopped to read {partition}");
         }
     }
-    if !members.keys().any(|member| has_joined(index, member, end))
+    if index.incarnations.last(partition).is_deleted()
+        || !members.keys().any(|member| has_joined(index, member, end))
         || members.values().any(|reads| *reads)
         || may_keep_member(index, group, end)
     {

@@ -96,6 +96,10 @@ impl Partition<'_> {
             | Invariant::ServesInEpoch
             | Invariant::FollowersKeepCommitted
             | Invariant::OneVotePerEpoch
+            | Invariant::ProducersFollowLog
+            | Invariant::SyncedStays
+            | Invariant::IsrByLeader
+            | Invariant::ReassignmentWaits
             | Invariant::HighWatermarkRises => None,
             Invariant::Heals if divergence.is_none() => self.why_behind(machines),
             Invariant::CommittedStays

@@ -117,6 +117,58 @@ impl<'a> Partition<'a> {
         Some(Seen::new(Invariant::FollowersKeepCommitted, what, why))
     }
 
+    /// Checks that a recovered log ends no earlier than its last sync.
+    pub(super) fn keeps_synced(&mut self, event: &Event, end: Offset) -> Option<Seen> {
+        self.examine(Invariant::SyncedStays);
+        let synced = self.synced(&event.node);
+        (end < synced).then(|| {
+            let node = &event.node;
+            let what = format!(
+                "{node} had synced {} up to {synced}, and recovers it up to {end}",
+                self.id
+            );
+            Seen::new(Invariant::SyncedStays, what.clone(), vec![Evidence::new(event.id, what)])
+        })
+    }
+
+    /// Takes other replicas, and checks that none that is in sync goes while an added one is behind. `isr` is the ISR of the
+    /// same decision, if that has grown.
+    pub(super) fn reassigned(
+        &mut self,
+        event: &Event,
+        replicas: SortedSet<&'a str>,
+        isr: Option<SortedSet<&'a str>>,
+    ) -> Option<Seen> {
+        self.examine(Invariant::ReassignmentWaits);
+        let reported = self.reported.as_mut()?;
+        let before = std::mem::replace(&mut reported.replicas, replicas.clone());
+        for added in replicas.difference(&before) {
+            self.catching_up.insert(added, event.id);
+        }
+        // A broker deletes the log of a partition that leaves it, and begins a new one if the partition returns.
+        for (_, moved) in self
+            .replicas
+            .iter_mut()
+            .filter(|(it, _)| before.contains(*it) != replicas.contains(*it))
+        {
+            moved.synced = Offset(0);
+        }
+        self.was_alone |= before.len() == 1 || replicas.len() == 1;
+        self.catching_up.retain(|node, _| {
+            replicas.contains(node) && isr.as_ref().is_none_or(|isr| !isr.contains(node))
+        });
+        let is_cancelled = self.earlier_replicas.contains(&replicas);
+        self.earlier_replicas.push(before);
+        let removed = reported.isr.difference(&replicas).next().filter(|_| !is_cancelled)?;
+        let (behind, added) = self.catching_up.iter().next()?;
+        let what = format!("{} loses {removed}, and {behind} has not caught up", self.id);
+        let why = vec![
+            Evidence::new(*added, format!("a reassignment added {behind}")),
+            Evidence::new(event.id, what.clone()),
+        ];
+        Some(Seen::new(Invariant::ReassignmentWaits, what, why))
+    }
+
     pub(super) fn high_watermark(
         &mut self,
         event: &'a Event,
@@ -276,9 +328,9 @@ impl<'a> Partition<'a> {
         Some(Seen::new(Invariant::HighWatermarkWithinIsr, what, why))
     }
 
-    /// Returns the end of what the voter has synced.
-    fn synced(&self, voter: &str) -> Offset {
-        self.replicas.get(voter).map_or(Offset(0), |replica| replica.synced)
+    /// Returns the end of what the replica has synced.
+    fn synced(&self, node: &str) -> Offset {
+        self.replicas.get(node).map_or(Offset(0), |replica| replica.synced)
     }
 
     pub(super) fn confirmed(
@@ -299,6 +351,8 @@ impl<'a> Partition<'a> {
         partition_epoch: i32,
     ) -> Vec<Seen> {
         self.isrs.insert(partition_epoch, isr.clone());
+        self.catching_up.retain(|node, _| !isr.contains(node));
+        let unasked = self.joined_unasked(event, &isr);
         let reported = self.reported.get_or_insert_with(|| Reported::unknown(event.id));
         reported.event = event.id;
         reported.partition_epoch = partition_epoch;
@@ -310,9 +364,25 @@ impl<'a> Partition<'a> {
             early.extend(known.map(|(_, isr)| (*node, isr)));
         }
         let early = early.into_iter();
-        early
-            .filter_map(|(node, isr)| self.same_isr(node, event.id, &isr, partition_epoch))
-            .collect()
+        let others =
+            early.filter_map(|(node, isr)| self.same_isr(node, event.id, &isr, partition_epoch));
+        others.chain(unasked).collect()
+    }
+
+    /// Checks that a leader has asked for each new member of the ISR, each time that it joins. Without a member that stays, the
+    /// controller has elected the new one.
+    fn joined_unasked(&mut self, event: &Event, isr: &SortedSet<&'a str>) -> Option<Seen> {
+        let before = &self.reported.as_ref()?.isr;
+        let mut joined: Vec<&str> = isr.difference(before).copied().collect();
+        let is_elected = joined.len() == isr.len();
+        joined.retain(|member| {
+            let request = self.invited.iter().position(|invited| invited == member);
+            request.map(|request| self.invited.remove(request)).is_none()
+        });
+        let member = joined.first().filter(|_| !is_elected)?;
+        let what =
+            format!("{member} joins the ISR of {}, and no leader has asked for that", self.id);
+        Some(Seen::new(Invariant::IsrByLeader, what.clone(), vec![Evidence::new(event.id, what)]))
     }
 
     fn same_isr(

@@ -70,7 +70,7 @@ fn unequal(partition: &Partition<'_>, leader: &str) -> Option<Unequal> {
         let followed = partition.replicas.values().map(|replica| replica.high_watermark);
         committed = followed.fold(committed, Offset::max);
     }
-    if committed < end && end > leads.log.start() {
+    if committed < end && end > leads.log.start() && !partition.was_alone {
         let what = format!("{id} ends at {end} on {leader}, committed up to {committed}");
         let since = leads.log.last().map_or(reported.event, |placed| placed.event);
         return Some(Unequal { what, since, divergence: None });

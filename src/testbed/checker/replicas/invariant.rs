@@ -33,11 +33,19 @@ pub enum Invariant {
     FollowersKeepCommitted,
     /// A voter votes for one candidate in an epoch, unless its disk lost the vote.
     OneVotePerEpoch,
+    /// After a recovery or a truncation a replica has the last batches and the transactions that its log has.
+    ProducersFollowLog,
+    /// A recovery finds all that the replica had synced, unless its disk lied or was damaged.
+    SyncedStays,
+    /// A reassignment removes replicas that are in sync only when the added ones have caught up.
+    ReassignmentWaits,
+    /// The controller takes a follower into the ISR only once for each request of a leader.
+    IsrByLeader,
 }
 
 impl Invariant {
     /// Every invariant, in the order of the variants.
-    pub const ALL: [Invariant; 10] = [
+    pub const ALL: [Invariant; 14] = [
         Invariant::OneLeaderPerEpoch,
         Invariant::CommittedStays,
         Invariant::ReplicasAgree,
@@ -48,6 +56,10 @@ impl Invariant {
         Invariant::Heals,
         Invariant::FollowersKeepCommitted,
         Invariant::OneVotePerEpoch,
+        Invariant::ProducersFollowLog,
+        Invariant::SyncedStays,
+        Invariant::ReassignmentWaits,
+        Invariant::IsrByLeader,
     ];
 
     /// Returns Jepsen's name, or Kafka's words, for a breach of the invariant.
@@ -63,6 +75,10 @@ impl Invariant {
             Invariant::Heals => "not-healed",
             Invariant::FollowersKeepCommitted => "truncated-too-far",
             Invariant::OneVotePerEpoch => "two-votes",
+            Invariant::ProducersFollowLog => "wrong-producer-state",
+            Invariant::SyncedStays => "synced-lost",
+            Invariant::ReassignmentWaits => "moved-too-early",
+            Invariant::IsrByLeader => "isr-unasked",
         }
     }
 }

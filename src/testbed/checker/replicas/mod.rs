@@ -13,6 +13,7 @@ mod invariant;
 mod log;
 mod model;
 mod partition;
+mod producers;
 mod story;
 
 pub use invariant::{Breach, Invariant};

@@ -11,6 +11,7 @@ use super::blame::{Loss, MachineState, Machines};
 use super::divergence::{DivergedFrom, Divergence, Followed};
 use super::invariant::{Breach, Invariant, Seen};
 use super::partition::{Partition, Reported, Takeover, Truncation};
+use super::producers::{Author, Rebuilt};
 use super::{METADATA, heal, log::Placed};
 use crate::Evidence;
 
@@ -18,6 +19,7 @@ use crate::Evidence;
 #[derive(Debug)]
 pub(crate) struct ReplicaModel<'a> {
     setup: &'a Setup,
+    events: &'a [Event],
     /// By topic and number.
     partitions: SortedMap<&'a str, SortedMap<i32, Partition<'a>>>,
     machines: Machines<'a>,
@@ -34,6 +36,7 @@ impl<'a> ReplicaModel<'a> {
     pub(crate) fn of(history: &'a History) -> Self {
         let mut model = ReplicaModel {
             setup: &history.setup,
+            events: &history.events,
             partitions: SortedMap::new(),
             machines: SortedMap::new(),
             votes: SortedMap::new(),
@@ -206,6 +209,9 @@ impl<'a> ReplicaModel<'a> {
             ReplicaChange::HighWatermark { offset } => {
                 self.judge(id, |partition, setup| partition.high_watermark(event, *offset, setup));
             }
+            ReplicaChange::IsrChangeAsked { joining, .. } => {
+                self.entry(id).invited.extend(joining.iter().map(|member| &**member));
+            }
             ReplicaChange::IsrConfirmed { isr, partition_epoch } => {
                 self.judge(id, |it, _| it.confirmed(event, names(isr), *partition_epoch));
             }
@@ -214,15 +220,16 @@ impl<'a> ReplicaModel<'a> {
     }
 
     fn take_log(&mut self, event: &'a Event, id: &'a TopicPartition, change: &'a LogChange) {
+        if let Some(batch) = change.batch() {
+            let LogChange::Appended { producer_id, transaction, .. } = change else {
+                return self.entry(id).append(&event.node, batch, event.id);
+            };
+            self.entry(id)
+                .authors
+                .insert(batch, Author { producer: *producer_id, part: *transaction });
+            return self.judge(id, |partition, _| partition.appended_by_leader(event, batch));
+        }
         match change {
-            LogChange::Appended { base_offset, records, epoch, checksum, .. } => {
-                let batch = batch(*base_offset, *records, *epoch, *checksum);
-                self.judge(id, |partition, _| partition.appended_by_leader(event, batch));
-            }
-            LogChange::Replicated { base_offset, records, epoch, checksum } => {
-                let batch = batch(*base_offset, *records, *epoch, *checksum);
-                self.entry(id).append(&event.node, batch, event.id);
-            }
             LogChange::Truncated { from, to } => {
                 let cut = Truncation { event: event.id, node: &event.node, from: *from, to: *to };
                 self.judge(id, |partition, _| {
@@ -233,9 +240,9 @@ impl<'a> ReplicaModel<'a> {
             LogChange::Restarted { offset: at } => {
                 let replica = self.entry(id).replica(&event.node);
                 replica.log.restart(*at);
-                // The snapshot that replaces the log was synced before.
                 replica.compared = *at;
-                replica.synced = *at;
+                // The snapshot that replaces the metadata log was synced before.
+                replica.synced = if id.topic.as_str() == METADATA { *at } else { Offset(0) };
             }
             LogChange::Damaged { .. } => self.entry(id).damaged = Some(event.id),
             LogChange::Cleaned { upto } => {
@@ -244,18 +251,38 @@ impl<'a> ReplicaModel<'a> {
             }
             LogChange::Recovered { end, .. } => {
                 let loss = self.machines.get(&*event.node).and_then(MachineState::loss);
+                if self.has_sound_disk(&event.node, id) {
+                    self.judge(id, |it, _| it.keeps_synced(event, *end).into_iter().collect());
+                }
                 self.entry(id).recovered(&event.node, *end, loss);
+            }
+            LogChange::ProducersRebuilt { start, producers, aborted }
+                if self.has_sound_disk(&event.node, id) =>
+            {
+                let state = Rebuilt { start: *start, producers, aborted };
+                self.judge(id, |it, _| it.producers_rebuilt(event, &state).into_iter().collect());
             }
             LogChange::Found { batches } => {
                 let loss = self.machines.get(&*event.node).and_then(MachineState::loss);
                 self.entry(id).found(event, batches, loss);
             }
-            LogChange::Flushed { upto } if id.topic.as_str() == METADATA => {
+            // A process goes on for a moment when its machine has stopped, and reaches no disk then.
+            LogChange::Flushed { upto } if !self.has_stopped(&event.node) => {
                 let replica = self.entry(id).replica(&event.node);
                 replica.synced = replica.synced.max(*upto).min(replica.log.end());
             }
             _ => {}
         }
+    }
+
+    fn has_stopped(&self, node: &str) -> bool {
+        self.machines.get(node).is_some_and(|machine| machine.stop.is_some() && !machine.is_up)
+    }
+
+    /// False if the machine's disk has lied, or a log of the partition was damaged.
+    fn has_sound_disk(&self, node: &str, id: &TopicPartition) -> bool {
+        self.machines.get(node).is_none_or(|machine| machine.lies.is_none())
+            && self.partition(id).is_none_or(|partition| partition.damaged.is_none())
     }
 
     fn take_decision(&mut self, event: &'a Event, id: &'a TopicPartition, of: &'a PartitionChange) {
@@ -297,9 +324,18 @@ impl<'a> ReplicaModel<'a> {
                 self.judge(id, |it, _| it.isr_changed(event, names(isr), *partition_epoch));
             }
             PartitionChange::ReplicasChanged { replicas } => {
-                if let Some(reported) = &mut self.entry(id).reported {
-                    reported.replicas = names(replicas);
-                }
+                // The decision that ends a reassignment may also take the last added replica into the ISR.
+                let isr = self.events.get(event.id.0 as usize + 1).and_then(|next| {
+                    match next.kind.partition_change() {
+                        Some((of, PartitionChange::IsrGrown { isr, .. })) if of == id => {
+                            Some(names(isr))
+                        }
+                        _ => None,
+                    }
+                });
+                self.judge(id, |it, _| {
+                    it.reassigned(event, names(replicas), isr).into_iter().collect()
+                });
             }
         }
     }
@@ -332,15 +368,12 @@ fn names(names: &[NodeName]) -> SortedSet<&str> {
     names.iter().map(|name| &**name).collect()
 }
 
-fn batch(base: Offset, records: u32, epoch: i32, checksum: u32) -> BatchAt {
-    BatchAt { base, last: base + i64::from(records) + -1, epoch, checksum }
-}
-
 impl<'a> Partition<'a> {
     fn append(&mut self, node: &'a NodeName, batch: BatchAt, event: EventId) {
         let committed = self.committed.end();
         let replica = self.replica(node);
         replica.log.append(batch, event);
+        replica.synced = replica.synced.min(batch.base);
         // The replica has every committed record again.
         if replica.log.end() >= committed {
             replica.loss = None;
@@ -353,7 +386,8 @@ impl<'a> Partition<'a> {
         let leads = self.replicas.get(&*event.node).and_then(|replica| replica.leads);
         self.append(&event.node, batch, event.id);
         // A single replica does not report its epochs.
-        if !led || self.reported.as_ref().is_some_and(|it| it.replicas.len() == 1) {
+        if !led || self.was_alone || self.reported.as_ref().is_some_and(|it| it.replicas.len() == 1)
+        {
             return Vec::new();
         }
         self.examine(Invariant::ServesInEpoch);

@@ -1,17 +1,18 @@
 //! Keeps the state of one partition: its replicas, its leaders, and what the controller last reported.
 
-use retrial_history::{ElectionKind, EventId, NodeName};
+use retrial_history::{BatchAt, ElectionKind, EventId, NodeName};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
+use rustc_hash::FxHashMap as HashMap;
 
 use super::divergence::{DivergedFrom, Followed};
 use super::log::{Committed, Placed, ReplicaLog};
-use super::{blame::Loss, invariant::Invariant};
+use super::{blame::Loss, invariant::Invariant, producers::Author};
 
 /// One broker's replica.
 #[derive(Debug, Default)]
 pub(crate) struct Replica<'a> {
     pub(super) log: ReplicaLog,
-    /// The log is durable before this offset; known only for the metadata log.
+    /// The log is durable before this offset.
     pub(super) synced: Offset,
     pub(super) high_watermark: Offset,
     /// The log has been compared with the committed batches up to here.
@@ -105,6 +106,15 @@ pub(crate) struct Partition<'a> {
     pub(super) damaged: Option<EventId>,
     /// Batches from producers.
     pub(super) appends: Vec<Placed>,
+    pub(super) authors: HashMap<BatchAt, Author>,
+    /// The replicas that a leader has asked to take into the ISR, once for each request that has had no effect.
+    pub(super) invited: Vec<&'a str>,
+    /// True if a reassignment began or ended with a single replica, which reports neither epochs nor high watermarks.
+    pub(super) was_alone: bool,
+    /// The replicas that a reassignment has added, and that were not in the ISR since.
+    pub(super) catching_up: SortedMap<&'a str, EventId>,
+    /// The replicas from before each reassignment, to which a cancellation may return.
+    pub(super) earlier_replicas: Vec<SortedSet<&'a str>>,
     /// Number of checks of each invariant, in the order of `Invariant::ALL`.
     examined: [u64; Invariant::ALL.len()],
     /// The loss that explains later breaches.
@@ -131,6 +141,11 @@ impl<'a> Partition<'a> {
             wiped: SortedSet::new(),
             damaged: None,
             appends: Vec::new(),
+            authors: HashMap::default(),
+            invited: Vec::new(),
+            was_alone: false,
+            catching_up: SortedMap::new(),
+            earlier_replicas: Vec::new(),
             examined: [0; Invariant::ALL.len()],
             excuse: None,
             min_insync_replicas,

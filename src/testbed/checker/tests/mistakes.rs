@@ -148,6 +148,19 @@ fn what_nothing_else_explains_is_told_as_the_mistake_of_its_component() {
         * billing/1 crashes => billing/1 crashes; billing/2 crashes
         = no-member billing lag-drains 0@0
 
+        # a topic is made again, and a member begins it at a commit for the old one
+        c makes b1
+        c deletes orders
+        c makes b1
+        shop acks 0..3
+        billing/1 boots
+        billing/1 joins 1 orders-0
+        billing/1 starts 2 committed
+        log 0..3
+        = topic-deleted billing lag-drains 0@2
+        * c deletes orders; c makes b1 =>
+        = unexplained billing lag-drains 0@2
+
         # a transaction is committed
         shop initialises till
         shop opens
@@ -160,6 +173,179 @@ fn what_nothing_else_explains_is_told_as_the_mistake_of_its_component() {
         = wrong-outcome orders transactions-atomic 0@0
         * 2 7@0 7@1:commit => 0 7@0
         = transaction-not-ended orders no-hanging-transaction 0@0
+        ",
+    );
+}
+
+#[test]
+fn a_confirmation_needs_something_written() {
+    judge_stories(
+        "
+        # a record is acknowledged
+        c makes b1,b2,b3
+        b1 shows 1
+        shop sends shop#0
+        shop hears-of 0
+        log 0
+        = holds cluster protocol-kept
+        * hears-of 0 => hears-of 3=shop#0
+        = wrong-answer cluster protocol-kept 0@3
+        ! shop#0 was acked at orders-0@3, and is at offset 0
+        * hears-of 0 => hears-of -1=shop#0
+        = holds cluster protocol-kept
+        * hears-of 0 => hears-of -1=shop#0
+        * log 0 => log 0=shop#9
+        = wrong-answer cluster protocol-kept 0@0
+
+        # a transaction has nothing but offsets
+        c makes T b1,b2,b3
+        b1 writes T 0 0
+        billing/1 initialises till
+        billing/1 opens
+        billing/1 adds 5
+        b1 writes T 1 0
+        b1 shows T 2
+        billing/1 ends commit
+        = holds cluster protocol-kept
+        * b1 writes T 1 0 =>
+        = wrong-outcome cluster protocol-kept
+
+        # the controller confirms an ISR
+        c makes b1,b2,b3
+        b1 shows M 1
+        b1 asks-without b3
+        b1 shows M 2
+        b1 confirms b1,b2 1
+        = holds cluster protocol-kept
+        * b1 shows M 2 =>
+        = answered-early cluster protocol-kept 0@0
+        ",
+    );
+}
+
+#[test]
+fn a_transaction_takes_nothing_after_its_end() {
+    judge_stories(
+        "
+        # another process gets the transactional id
+        shop initialises till
+        shop opens
+        shop acks 0
+        till boots
+        till initialises till
+        shop tries-to commit
+        log 0
+        = holds cluster protocol-kept
+        * shop tries-to commit => shop acks 1
+        = not-fenced cluster protocol-kept 0@1
+        * shop tries-to commit => shop ends commit
+        = not-fenced cluster protocol-kept 0@0
+        Of two that start together, the first to hear may be the later one.
+        * shop tries-to commit => shop acks 1
+        * till boots =>
+        = holds cluster protocol-kept
+
+        # epochs rise in a log
+        shop initialises till
+        shop opens
+        b1 takes 7@0/1 7@1:abort/2/5
+        b1 takes 7@2/2 7@3:commit/2/5
+        log 0 2 end=4
+        = holds cluster protocol-kept
+        * 7@2/2 => 7@2/1
+        = not-fenced cluster protocol-kept 0@2
+        * commit/2/5 => commit/2/4
+        = not-fenced cluster protocol-kept 0@3
+        ! b1 appended orders-0@3 for a coordinator that was replaced
+        * b1 takes 7@2/2 => wait 60000; b1 takes 7@2/1
+        = holds cluster protocol-kept
+
+        # the coordinator aborts by itself
+        shop initialises till
+        shop opens
+        shop acks 0
+        b1 decides till abort timeout
+        shop tries-to commit
+        = holds cluster protocol-kept
+        * shop tries-to commit => shop ends commit
+        = wrong-outcome cluster protocol-kept 0@0
+
+        # a batch comes behind the marker
+        shop initialises till
+        shop opens
+        shop doubts shop#1
+        b1 decides till abort asked
+        b1 takes 7@0:abort
+        shop ends abort
+        b1 takes 7@1
+        log 1 end=2
+        b1 holds orders-0 1 7@0:abort 7@1
+        = late-append cluster protocol-kept 0@1
+        With transaction version 1 it may slip into the next transaction.
+        * shop ends abort => shop ends abort; shop opens
+        = holds cluster protocol-kept
+        ",
+    );
+}
+
+#[test]
+fn a_marker_stays_as_long_as_its_records() {
+    judge_stories(
+        "
+        # a log is compacted
+        compacts-orders
+        c makes b1,b2
+        shop initialises till
+        shop opens
+        b1 takes 7@0 7@1:commit
+        b2 copies 0..1 0
+        b1 shows 2
+        shop acks 0
+        shop ends commit
+        b1 compacts 2
+        log 0 end=2
+        b1 holds orders-0 2 7@0 7@1:commit
+        = holds cluster protocol-kept
+        * 2 7@0 7@1:commit => 0 7@0
+        = removed-by-compaction cluster protocol-kept 0@0
+        A replica that was away has not got the marker. Kafka itself does that.
+        * 2 7@0 7@1:commit => 0 7@0
+        * copies 0..1 => copies 0
+        = holds cluster protocol-kept
+        = marker-missed orders no-hanging-transaction 0@0
+        ",
+    );
+}
+
+#[test]
+fn a_group_is_given_all_of_its_work() {
+    judge_stories(
+        "
+        # a generation of eager members
+        is-eager
+        shop acks 0
+        b1 generation 1 billing/1=orders-0 billing/2=orders-1
+        = holds cluster protocol-kept
+        * billing/2=orders-1 => billing/2=
+        = no-owner cluster protocol-kept 1@0
+        Cooperative members leave a partition without an owner while it moves.
+        * billing/2=orders-1 => billing/2=
+        * is-eager =>
+        = holds cluster protocol-kept
+
+        # a share group allows two deliveries
+        is-a-share-group
+        shop acks 0
+        b1 serves 0 committed
+        b1 locks 0 billing/1 1
+        b1 unlocks 0 billing/1 released
+        log 0
+        = holds cluster protocol-kept
+        * unlocks 0 billing/1 released => archives 0 billing/1 released 1
+        = wrong-share-state cluster protocol-kept 0@0
+        = wrong-share-state billing processed-at-least-once 0@0
+        * b1 unlocks 0 billing/1 released => billing/1 is-told 0 accepted; b2 serves 0 committed; b2 locks 0 billing/2 1
+        = wrong-share-state billing acknowledged-is-final 0@0
         ",
     );
 }

@@ -54,6 +54,25 @@ fn replicas_keep_their_invariants_or_break_them() {
     judge(BEGIN, REPLICAS);
 }
 
+#[test]
+fn a_replica_knows_of_its_producers_what_its_log_says() {
+    let cases = "
+        b1 rebuilds 7=3~3 8=1~- 2 =>
+        b1 rebuilds 7=0~3 8=1~- 2 => !producers-follow-log Unexplained
+        b1 rebuilds 7=3~- 8=1~- 2 => !producers-follow-log Unexplained
+        b1 rebuilds 7=3~0 8=1~- 2 => !producers-follow-log Unexplained
+        b1 rebuilds 7=3~3 8=1~- => !producers-follow-log Unexplained
+        b1 rebuilds 7=3~3 8=1~- 2 4 => !producers-follow-log Unexplained
+        # A truncation takes the marker of producer 8 away.
+        b1 cuts 5..4; b1 rebuilds 7=3~3 8=1~1 2 =>
+        b1 cuts 5..4; b1 rebuilds 7=3~3 8=1~- 2 => !producers-follow-log Unexplained
+        b1 cuts 5..3; b1 rebuilds 7=3~- 8=1~1 2 => !producers-follow-log Unexplained
+        # What compaction has passed over is not compared.
+        b1 compacts 3; b1 rebuilds 7=3~3 =>
+    ";
+    judge("c makes b1\n b1 takes 7@0 8@1 7@2:abort 7@3 8@4:commit\n", cases);
+}
+
 const REPLICAS: &str = "
     # Leadership moves, uncommitted records are truncated, and the ISR shrinks and grows, all as in Kafka.
     =>
@@ -63,6 +82,20 @@ const REPLICAS: &str = "
 
     # A follower keeps what is committed.
     b2 cuts 2..1 => !followers-keep-committed Unexplained
+
+    # A recovery finds what was synced, unless the disk lied or the process reached it no more.
+    b2 syncs 2; b2 loses-power; b2 boots; b2 recovers 1 => !synced-stays Unexplained
+    b2 syncs 1; b2 loses-power; b2 syncs 2; b2 boots; b2 recovers 1 =>
+    b2 syncs 2; c assigns b1,b3; c assigns b1,b2,b3; b2 crashes; b2 boots; b2 recovers 0 =>
+    b2 lies; b2 syncs 2; b2 loses-power; b2 boots; b2 recovers 1 =>
+
+    # The controller takes a follower into the ISR once for each request.
+    c shrinks b1,b2; c grows b1,b2,b3; c shrinks b1,b2; c grows b1,b2,b3 unasked => !isr-by-leader Unexplained
+
+    # A reassignment waits for the added replica. A cancellation does not.
+    c assigns b1,b2,b3,b4; c assigns b2,b3,b4 => !reassignment-waits Unexplained
+    c assigns b1,b2,b3,b4; c grows b1,b2,b3,b4; c assigns b2,b3,b4 =>
+    c assigns b1,b2,b3,b4,b5; c grows b1,b2,b3,b4; c assigns b1,b2,b3 =>
 
     # An unclean election is not the reason why a follower stays behind.
     c shrinks b1; c elects b1 unclean; b1 leads 1@2; trial checks => !heals Unexplained
@@ -154,7 +187,7 @@ const QUORUM: &str = "
     # Power losses excuse nothing in the quorum.
     b1 leads M 1@0; b1 writes M 0..2 1; b2 copies M 0..2 1; b1 syncs M 3; b2 syncs M 3; b1 shows M 3
     b2 loses-power; b1 loses-power; b2 recovers __cluster_metadata-0@1; b2 boots
-    b2 leads M 2@1 => !committed-stays UnflushedPowerLoss
+    b2 leads M 2@1 => !synced-stays Unexplained, !committed-stays UnflushedPowerLoss
     b1 leads M 1@0; b1 writes M 0..2 1; b2 copies M 0..2 1; b1 syncs M 3; b2 syncs M 3; b1 shows M 3
     b2 loses-power; b2 suffers wiped-disk; b2 recovers __cluster_metadata-0@1; b2 boots
     b2 leads M 2@1 => committed-stays WipedDisk
@@ -166,7 +199,8 @@ const QUORUM: &str = "
     b1 shows M 1 => !high-watermark-within-isr Unexplained
     # Records that a majority has lost are not committed, although a leader once counted them so.
     b1 leads M 1@0; b1 writes M 0 1; b3 copies M 0 1; b1 syncs M 1; b3 syncs M 1; b1 shows M 1
-    b3 recovers __cluster_metadata-0@0; b1 leads M 2@1; b1 shows M 1 => !high-watermark-within-isr Unexplained
+    b3 recovers __cluster_metadata-0@0; b1 leads M 2@1
+    b1 shows M 1 => !synced-stays Unexplained, !high-watermark-within-isr Unexplained
 
     # The synced part of a voter's log ends where the log was cut.
     b1 leads M 1@0; b1 writes M 0..2 1; b1 syncs M 3; b2 copies M 0..2 1; b2 syncs M 3; b1 shows M 3 =>
@@ -174,7 +208,8 @@ const QUORUM: &str = "
     b2 copies M 1..2 1; b1 shows M 3 => !high-watermark-within-isr Unexplained
     # Records that a leader once counted as committed need not be synced again.
     b1 leads M 1@0; b1 writes M 0..2 1; b1 syncs M 3; b2 copies M 0..2 1; b2 syncs M 3; b1 shows M 3
-    b2 recovers __cluster_metadata-0@1; b2 copies M 1..2 1; b1 leads M 2@3; b1 shows M 3 =>
+    b2 recovers __cluster_metadata-0@1; b2 copies M 1..2 1; b1 leads M 2@3
+    b1 shows M 3 => !synced-stays Unexplained
     ";
 
 #[test]

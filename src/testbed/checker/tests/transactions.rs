@@ -181,6 +181,9 @@ const PRODUCERS: &str = "
     * 2 7@0 7@1:abort 7@2 => 4 7@0 7@1:abort 7@2 7@3:commit
     = late-append shop transactions-atomic 0@2
     * b1 appends 2 => till initialises till-1; b1 appends 2
+    = late-append orders no-hanging-transaction 0@2
+    After producer.id.expiration.ms the leader may have forgotten the producer.
+    * b1 appends 2 => till initialises till-1; wait 60000; b1 appends 2
     = producer-forgotten orders no-hanging-transaction 0@2
 
     # a program is busy with its transaction while the logs are read back

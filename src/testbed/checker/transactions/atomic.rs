@@ -32,7 +32,7 @@ pub(crate) fn whole_or_not_at_all(index: &Index<'_>, of: &str) -> Verdict {
             (Promise::Committed, Some(failed)) => {
                 let why = Evidence::new(failed, "the client gave up one of its records");
                 let what = "was committed without one of its records";
-                ("lost-write", what, Vec::new(), Reason::new(Cause::Unexplained, [why]))
+                ("lost-write", what, Vec::new(), Reason::new(Cause::WrongOutcome, [why]))
             }
             _ if counted.is_empty() && missing.is_empty() => continue,
             (Promise::Committed, _) if !missing.is_empty() => {

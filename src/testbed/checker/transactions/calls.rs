@@ -1,9 +1,9 @@
 //! Lists the transactions of a history, as the programs made them.
 
 use retrial_history::{
-    ClientEvent, Delivery, Event, EventId, EventKind, Fates, FinalEvent, GroupChange, History,
-    LogChange, MachineEvent, NodeName, OffsetReach, Outcome, ProgramEvent, RecordId,
-    TransactionResult,
+    BatchAt, ClientEvent, Delivery, Event, EventId, EventKind, Fates, FinalEvent, GroupChange,
+    History, LogChange, MachineEvent, NodeName, OffsetReach, Outcome, ProgramEvent, RecordId,
+    TransactionPart, TransactionResult,
 };
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
@@ -85,8 +85,17 @@ pub(crate) struct Transactions<'a> {
     pub coordinated: Vec<&'a Event>,
     /// When offsets became part of a transaction, by client: as the coordinator took them, and as the client was told.
     pending: HashMap<&'a str, Vec<EventId>>,
-    /// Appends to each partition, in order: the event, the first offset and the number of records.
-    appended: HashMap<&'a TopicPartition, Vec<(EventId, i64, u32)>>,
+    /// Appends to each partition, in order.
+    appended: HashMap<&'a TopicPartition, Vec<Append>>,
+}
+
+/// A batch as a leader appended it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Append {
+    pub event: EventId,
+    pub batch: BatchAt,
+    pub producer: i64,
+    pub part: Option<TransactionPart>,
 }
 
 /// The state of a process while its events are read.
@@ -114,12 +123,12 @@ impl<'a> Transactions<'a> {
                 EventKind::Group { change: GroupChange::OffsetsPending { client, .. }, .. } => {
                     transactions.pending.entry(client).or_default().push(event.id);
                 }
-                EventKind::Log {
-                    partition,
-                    change: LogChange::Appended { base_offset, records, .. },
-                } => {
-                    let appended = (event.id, base_offset.0, *records);
-                    transactions.appended.entry(partition).or_default().push(appended);
+                EventKind::Log { partition, change } => {
+                    transactions
+                        .appended
+                        .entry(partition)
+                        .or_default()
+                        .extend(Append::of(event.id, change));
                 }
                 EventKind::Final(FinalEvent::Log { partition, records, .. }) => {
                     for record in records {
@@ -262,9 +271,43 @@ impl<'a> Transactions<'a> {
 
     /// Returns the last event by which a leader appended the record at this offset.
     pub(crate) fn append_of(&self, partition: &TopicPartition, offset: i64) -> Option<EventId> {
-        let appended = self.appended.get(partition)?.iter().rev();
-        let mut there = appended
-            .filter(|(_, base, records)| (*base..*base + i64::from(*records)).contains(&offset));
-        there.next().map(|(event, ..)| *event)
+        let mut appended = self.appended.get(partition)?.iter();
+        Some(appended.rfind(|it| (it.batch.base.0..=it.batch.last.0).contains(&offset))?.event)
+    }
+
+    /// Returns the batches of the partition, without those that later leaders have replaced. Unlike the log at the end it has
+    /// those that compaction has removed.
+    pub(crate) fn uncompacted(&self, partition: &TopicPartition) -> Vec<Append> {
+        let mut log: Vec<Append> = Vec::new();
+        for append in self.appended.get(partition).into_iter().flatten() {
+            if log.last().is_none_or(|last| last.batch.epoch <= append.batch.epoch) {
+                log.truncate(log.partition_point(|it| it.batch.base < append.batch.base));
+                log.push(*append);
+            }
+        }
+        log
+    }
+
+    /// Returns the first marker that was appended for the record's producer behind the record.
+    pub(crate) fn marker_behind(
+        &self,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) -> Option<Append> {
+        let log = self.uncompacted(partition);
+        let (own, later) = log[log.partition_point(|it| it.batch.last < offset)..].split_first()?;
+        later.iter().copied().find(|it| it.producer == own.producer && it.marker().is_some())
+    }
+}
+
+impl Append {
+    fn of(event: EventId, change: &LogChange) -> Option<Append> {
+        let LogChange::Appended { producer_id, transaction, .. } = change else { return None };
+        Some(Append { event, batch: change.batch()?, producer: *producer_id, part: *transaction })
+    }
+
+    /// Returns how it ends its transaction, if it is a marker.
+    pub(crate) fn marker(&self) -> Option<TransactionResult> {
+        Some(self.part?.marker?.0)
     }
 }

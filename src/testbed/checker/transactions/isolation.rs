@@ -1,6 +1,6 @@
 //! Checks that a group gets no record before its transaction is committed, and none of an aborted one.
 
-use retrial_history::{Delivery, Event, Fate};
+use retrial_history::{Delivery, Event, Fate, TransactionResult};
 use retrial_plan::Cause;
 use rustc_hash::FxHashSet as HashSet;
 
@@ -50,10 +50,18 @@ fn too_early(
     let Delivery { partition, offset, .. } = delivery;
     let place = at(partition, *offset);
     let is_committed = index.history.setup.groups.get(group).is_some_and(|it| it.read_committed);
-    let reason = match is_committed {
+    let mut reason = match is_committed {
         true => why_it_counts(index, transaction, (partition, *offset)),
         false => Cause::ReadUncommitted.into(),
     };
+    if reason.cause == Cause::Unexplained {
+        let marker = index.transactions.marker_behind(partition, *offset);
+        reason.cause = match marker.filter(|it| it.event < poll.id).and_then(|it| it.marker()) {
+            Some(TransactionResult::Abort) => Cause::AbortNotSkipped,
+            Some(TransactionResult::Commit) => Cause::WrongOutcome,
+            None => Cause::Unexplained,
+        };
+    }
     let what = format!("{group} got {place}, but {} {word}", transaction.name());
     Violation::new(anomaly, what, reason)
         .with(transaction.evidence())

@@ -13,7 +13,7 @@ mod reached;
 mod uncommitted;
 
 pub(super) use atomic::whole_or_not_at_all;
-pub(super) use calls::{Promise, Transaction, Transactions};
+pub(super) use calls::{Append, Promise, Transaction, Transactions};
 pub(super) use cycles::{no_read_cycle, no_write_cycle};
 pub(super) use isolation::only_committed;
 pub(super) use open::{last_stable_offset_advances, none_left_open, why_unreadable};

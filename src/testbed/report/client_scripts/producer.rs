@@ -58,7 +58,11 @@ pub(super) fn program(plan: &ProducerPlan, pauses: &SortedSet<u64>) -> String {
         text.push_str("    future.add_callback(acknowledged, i).add_errback(failed, i)\n");
     }
     if is_transactional {
-        let _ = writeln!(text, "    if i % {size} == {size} - 1 or i == {} - 1:", plan.records);
+        let or_last = match plan.app.exit {
+            ProducerExit::Close => format!(" or i == {} - 1", plan.records),
+            ProducerExit::Abandon => String::new(),
+        };
+        let _ = writeln!(text, "    if i % {size} == {size} - 1{or_last}:");
         if let Some(every) = plan.app.abort_every {
             let _ = writeln!(
                 text,

@@ -5,11 +5,11 @@ use std::{io, path::Path, sync::Arc};
 use bytes::Bytes;
 use retrial_coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use retrial_env::{Address, BoxFuture, Lock};
-use retrial_events::{Event, LogChange, ReplicaChange};
+use retrial_events::{Event, LogChange, ReplicaChange, TransactionPart};
 use retrial_history::{NodeName, ProgramEvent};
 use retrial_kernel::{Names, Observer, Output};
 use retrial_metadata::METADATA_TOPIC;
-use retrial_protocol::batch::{Batch, Batches};
+use retrial_protocol::batch::{Batch, Batches, EndTransactionMarker};
 use retrial_types::{BrokerId, Offset, SortedMap, TopicPartition};
 
 use super::{
@@ -175,6 +175,7 @@ impl Watch {
                     checksum,
                     producer_id: header.producer_id.0,
                     base_sequence: header.base_sequence.0,
+                    transaction: header.attributes.is_transactional().then(|| part_of(&batch)),
                 },
                 false => LogChange::Replicated { base_offset, records, epoch, checksum },
             };
@@ -325,5 +326,14 @@ impl Observer for Watch {
 
     fn escaped(&self, how: &str) {
         self.machines.record(&self.node, None, ProgramEvent::Escaped { how: how.into() });
+    }
+}
+
+/// Returns the part that a transactional batch has in its transaction.
+fn part_of(batch: &Batch) -> TransactionPart {
+    let marker = EndTransactionMarker::read(batch).ok().flatten();
+    TransactionPart {
+        producer_epoch: batch.header.producer_epoch.0,
+        marker: marker.map(|marker| (marker.result, marker.coordinator_epoch)),
     }
 }

@@ -109,6 +109,15 @@ impl Observer for BrokerRecorder {
                 self.record(change.of(partition.clone()));
                 return self.found(partition, batches);
             }
+            // Most partitions of the internal topics are empty.
+            Event::Log {
+                ref partition,
+                change: LogChange::ProducersRebuilt { ref producers, .. },
+            } if producers.is_empty()
+                && contents(&self.machines.world.disk(&self.node), partition).is_empty() =>
+            {
+                return;
+            }
             Event::Replica { ref partition, change: ReplicaChange::Leads { start, .. } }
                 if partition.topic.as_str() == METADATA_TOPIC =>
             {

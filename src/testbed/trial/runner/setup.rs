@@ -35,6 +35,8 @@ pub(super) fn setup(plan: &Plan) -> Setup {
         loses_packets: plan.network.loss > 0.0,
         apache_kafka: plan.run.apache_kafka.is_some(),
         longest_session: longest_session(plan),
+        skips_verification: !broker.transactions.partition_verification,
+        producer_id_expiration: broker.producer_id_expiration,
         has_programs: plan.has_programs(),
         behaviours: plan.behaviour.changed().map(|(switch, _)| switch.key.into()).collect(),
         voters: plan.cluster.controllers.names().map(Into::into).collect(),
@@ -172,6 +174,7 @@ fn of_group(name: &str, plan: &GroupPlan, whole: &Plan, shares: ShareGroupConfig
             None => configs.iter().all(|config| config.reads_committed()),
         },
         matches_once: plan.pattern.is_some() && plan.client == ClientLibrary::Kafkajs,
+        is_eager: configs.iter().all(|config| !config.is_cooperative()),
         delivery_limit: share.map(|share| share.delivery_limit),
         instance_ids: instance_ids.collect(),
     }
@@ -209,6 +212,7 @@ fn of_reader(name: &str, plan: &ReaderPlan) -> GroupSetup {
         read_committed: read(plan.client_config(name)).reads_committed(),
         instance_ids: IndexMap::new(),
         matches_once: false,
+        is_eager: false,
         delivery_limit: None,
     }
 }

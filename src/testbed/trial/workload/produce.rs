@@ -77,7 +77,7 @@ impl Run {
         self.sending.initialise().await?;
         self.send_all().await?;
         let app = Arc::clone(&self.app);
-        if !self.in_hand.is_empty() {
+        if !self.in_hand.is_empty() && app.plan.app.exit == ProducerExit::Close {
             self.end_transaction().await?;
         }
         let is_flushed = app.plan.app.flush && self.flush().await;
