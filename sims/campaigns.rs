@@ -44,6 +44,8 @@ campaigns! {
     cleanup_removes_only_what_it_may_in_a_storm: "storm-cleanup" 30;
     transactions_stay_whole_in_a_storm: "storm-transactions" 30;
     replaced_producers_do_no_harm_in_a_storm: "storm-zombies" 30;
+    late_requests_do_no_harm_in_a_storm: "storm-late-requests" 30;
+    pipelines_stay_exactly_once_while_members_hand_over: "storm-handovers" 20;
     pipelines_stay_exactly_once_in_a_storm: "storm-pipelines" 30;
     groups_process_every_record_in_a_storm: "storm-groups" 30;
     classic_groups_process_every_record_in_a_storm: "storm-classic-groups" 30;

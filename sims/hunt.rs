@@ -8,8 +8,7 @@ use retrial_hunt::{Found, Ground, Hunt, Shard, Summary, shrink};
 
 use crate::seeds::seeds;
 
-/// The share of judgements of one guarantee that may be unknown, rounded up to a whole one. In some drawn plans a producer or a group has nothing
-/// to do.
+/// The share of judgements of one guarantee that may be unknown. In some drawn plans a producer or a group has nothing to do.
 const UNKNOWN_SHARE: f64 = 0.02;
 
 fn hunt_of(campaign: &str, count: u64) -> Hunt {
@@ -88,8 +87,7 @@ fn assert_not_vacuous(campaign: &Campaign, summary: &Summary) {
     for (guarantee, reasons) in &summary.unknown {
         let unknown: u64 = reasons.values().sum();
         let held = summary.held.get(guarantee).copied().unwrap_or_default();
-        let is_rare =
-            held > 0 && unknown as f64 <= (UNKNOWN_SHARE * (held + unknown) as f64).ceil();
+        let is_rare = held > 0 && unknown as f64 <= UNKNOWN_SHARE * (held + unknown) as f64;
         assert!(is_rare, "vacuous: {guarantee} held {held} times, and was unknown: {reasons:?}");
     }
 }

@@ -5,7 +5,7 @@
 
 use proptest::{collection::vec, prelude::*};
 use retrial_checker::CoverageGoal;
-use retrial_plan::{ConfigMap, Controllers, GroupPlan, Plan, ProducerPlan, TopicPlan};
+use retrial_plan::{ConfigMap, Controllers, GroupPlan, Plan, ProducerPlan, Start, TopicPlan};
 
 use super::actors::{config, group, named_groups, named_producers, producer, topic_name};
 use super::blank::{blank, cluster, topic};
@@ -87,6 +87,12 @@ fn assemble(
         // A broker refuses a batch that is larger than a segment.
         for producer in &mut producers {
             producer.config.entry("batch.size".into()).or_insert("4096".into());
+        }
+    }
+    // Each topic gets its first records before most faults, so that its groups have something to be judged by.
+    for topic in (0..topics.len()).map(topic_name) {
+        if let Some(first) = producers.iter_mut().find(|producer| producer.topic == topic) {
+            first.start = Start::default();
         }
     }
     let cluster = cluster(brokers, Controllers::usual(brokers), config);

@@ -9,6 +9,8 @@ use std::ops::RangeInclusive;
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_plan::{Action, EventName, Link, Links, NodeRef, Plan, Span, Step, Trigger};
 
+use super::nemeses::named;
+
 /// A pattern of faults.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Gust {
@@ -24,10 +26,20 @@ pub(super) enum Gust {
     Lagging,
     /// A broker gets the metadata late, while another one shuts down.
     Uninformed,
+    /// Two brokers shut down one after the other, and the third may fail. They return in any order.
+    Outage,
+    /// A broker's request for another ISR arrives when the broker has sent it again.
+    LateIsrChange,
+    /// The markers of a transaction arrive when their coordinator has crashed, and its successor has sent them again.
+    MarkerOfTheDead,
     /// The markers of a transaction arrive when their coordinator has sent them again.
     LateMarker,
-    /// A coordinator's answer to a leader is slow, and the producer's next process aborts the transaction meanwhile.
+    /// A coordinator's answer to a leader is slow, and the producer or its next process aborts the transaction meanwhile.
     OvertakenVerification,
+    /// Requests of a producer to a broker arrive just when a coordinator has decided on a transaction.
+    HeldUntilDecision,
+    /// The coordinator is slow to store an assignment, while a member crashes and is back at once.
+    CrashInSlowAssignment,
     /// One member is slow to end a rebalance, while another one crashes and is back at once.
     CrashInSlowRebalance,
     /// The links of a client are slow.
@@ -53,7 +65,19 @@ pub(super) enum Gust {
 /// The gusts that strike brokers.
 pub(super) const OF_BROKERS: &[Gust] = {
     use Gust::*;
-    &[Failure, Failure, Restart, Restart, Lonely, Lonely, Deposed, Lagging, Uninformed]
+    &[
+        Failure,
+        Failure,
+        Restart,
+        Restart,
+        Lonely,
+        Lonely,
+        Deposed,
+        Lagging,
+        Uninformed,
+        Outage,
+        LateIsrChange,
+    ]
 };
 
 /// The events of brokers at which a gust may begin, in any plan.
@@ -68,6 +92,8 @@ pub(super) struct Storm {
     pub gusts: Vec<Gust>,
     /// The events of a broker for which a gust may wait.
     pub events: Vec<EventName>,
+    /// The events of a group's member for which a gust that strikes it may wait.
+    pub member_events: &'static [EventName],
     /// The milliseconds in which gusts begin.
     pub during: RangeInclusive<u64>,
     /// The clients that gusts may strike.
@@ -101,7 +127,7 @@ impl Storm {
             rng,
             brokers,
             voters: plan.cluster.controllers.names().collect(),
-            steps: Vec::new(),
+            steps: std::mem::take(&mut plan.steps),
             next: Trigger::At(Span::default()),
         };
         // A storm that lacks some kinds has more of the others.
@@ -116,17 +142,13 @@ impl Storm {
             let lasts = drawing.gust(gust);
             at += drawing.rng.random_range(lasts / 3..=lasts + 500);
         }
-        plan.steps.extend(drawing.steps);
+        plan.steps = drawing.steps;
     }
 }
 
 /// Draws one of the values.
 pub(super) fn one_of<T: Clone>(values: &[T], rng: &mut TestRng) -> T {
     values[rng.random_range(0..values.len())].clone()
-}
-
-fn named(name: &str) -> NodeRef {
-    NodeRef::Name(name.to_owned())
 }
 
 fn lasting(millis: u64) -> Option<Span> {
@@ -168,8 +190,20 @@ impl Drawing<'_> {
                 self.step(Action::Hold { links, lasts: lasting(late) });
                 self.gust(Gust::Restart)
             }
+            Gust::Outage => self.outage(),
+            Gust::LateIsrChange => {
+                self.at_event(EventName::IsrChangeAsked, &broker);
+                let links = between(&named(&broker), &self.voters, false);
+                let by = Span::from_millis(self.rng.random_range(1_100..=4_000));
+                self.step(Action::Delay { links, by, lasts: lasting(5) });
+                0
+            }
+            Gust::MarkerOfTheDead if self.weak.is_none() => self.marker_of_the_dead(),
+            Gust::MarkerOfTheDead => self.overtaken_verification(),
             Gust::LateMarker if self.storm.has_late_packets => self.late_marker(),
             Gust::LateMarker | Gust::OvertakenVerification => self.overtaken_verification(),
+            Gust::HeldUntilDecision => self.held_until_decision(&broker),
+            Gust::CrashInSlowAssignment => self.crash_in_slow_assignment(),
             Gust::CrashInSlowRebalance => self.crash_in_slow_rebalance(),
             Gust::SlowClient
             | Gust::LateRequests
@@ -181,13 +215,59 @@ impl Drawing<'_> {
         }
     }
 
-    fn late_marker(&mut self) -> u64 {
+    /// The brokers that shut down in order stay eligible, so that nothing is lost with the third (KIP-966).
+    fn outage(&mut self) -> u64 {
+        let mut brokers = self.brokers.clone();
+        brokers.sort_by_cached_key(|_| self.rng.random::<u32>());
+        brokers.sort_by_key(|broker| self.weak.as_ref() != Some(broker));
+        brokers.truncate(3);
+        for broker in &brokers[1..] {
+            self.step(Action::Stop { node: named(broker) });
+            self.wait(400);
+        }
+        if self.rng.random_bool(0.7) {
+            let failure = self.failure(&brokers[0]);
+            self.step(failure);
+        } else {
+            brokers.remove(0);
+        }
+        brokers.sort_by_cached_key(|_| self.rng.random::<u32>());
+        for broker in &brokers {
+            let later = self.rng.random_range(100..=900);
+            self.wait(later);
+            self.step(Action::Restart { node: named(broker) });
+        }
+        3_000
+    }
+
+    /// Lets the next step wait until the coordinator of some producer has decided. Returns that coordinator.
+    fn at_decision(&mut self) -> NodeRef {
         let producer = one_of(&self.storm.clients, self.rng);
         self.at_event(EventName::TransactionEnding, &producer);
         self.step(Action::Note);
         self.next_event(EventName::TransactionDecided, None);
-        self.delay_briefly(&NodeRef::Coordinator(producer), 600);
+        NodeRef::Coordinator(producer)
+    }
+
+    fn late_marker(&mut self) -> u64 {
+        let links = between(&self.at_decision(), &self.brokers, false);
+        let by = Span::from_millis(self.rng.random_range(1_150..=2_000));
+        self.step(Action::Delay { links, by, lasts: lasting(3) });
         400
+    }
+
+    /// The epoch of the coordinator fences such a marker, also with transaction version 1.
+    fn marker_of_the_dead(&mut self) -> u64 {
+        let coordinator = self.at_decision();
+        let links = between(&coordinator, &self.brokers, false);
+        let by = Span::from_millis(self.rng.random_range(1_300..=3_000));
+        self.step(Action::Delay { links, by, lasts: lasting(3) });
+        self.wait(3);
+        self.step(Action::Crash { node: coordinator });
+        let crash = self.next.after().expect("it follows a step").to_owned();
+        self.wait(1_000);
+        self.step(Action::Restart { node: NodeRef::Step(crash) });
+        1_600
     }
 
     fn overtaken_verification(&mut self) -> u64 {
@@ -198,9 +278,39 @@ impl Drawing<'_> {
         self.wait(asked);
         let links = between(&NodeRef::Coordinator(producer.clone()), &self.brokers, false);
         self.step(Action::Delay { links, by: Span::from_millis(700), lasts: lasting(15) });
-        self.wait(15);
-        self.step(Action::Crash { node: named(&producer) });
-        self.step(Action::Restart { node: named(&producer) });
+        if self.rng.random_bool(0.4) {
+            self.wait(15);
+            self.step(Action::Crash { node: named(&producer) });
+            self.step(Action::Restart { node: named(&producer) });
+        }
+        500
+    }
+
+    /// The hold is too short for a coordinator to move away and back, so a request to end a transaction is not late.
+    fn held_until_decision(&mut self, broker: &str) -> u64 {
+        let producer = one_of(&self.storm.clients, self.rng);
+        let links = between(&named(&producer), &[broker.to_owned()], false);
+        self.at_event(EventName::TransactionBegun, &producer);
+        self.step(Action::Hold { links: links.clone(), lasts: lasting(800) });
+        self.next_event(EventName::TransactionDecided, None);
+        self.step(Action::Note);
+        let later = self.rng.random_range(0..=25);
+        self.wait(later);
+        self.step(Action::Heal { links });
+        500
+    }
+
+    fn crash_in_slow_assignment(&mut self) -> u64 {
+        let member = one_of(&self.storm.clients, self.rng);
+        let (group, _) = member.split_once('/').expect("a member is named after its group");
+        let links = between(&NodeRef::Coordinator(group.to_owned()), &self.brokers, false);
+        self.step(Action::Note);
+        self.next_event(EventName::RebalanceStarted, None);
+        self.step(Action::Delay { links, by: Span::from_millis(800), lasts: lasting(1_500) });
+        let later = self.rng.random_range(500..=1_300);
+        self.wait(later);
+        self.step(Action::Crash { node: named(&member) });
+        self.step(Action::Restart { node: named(&member) });
         500
     }
 
@@ -220,6 +330,11 @@ impl Drawing<'_> {
     fn of_client(&mut self, gust: Gust, broker: &str) -> u64 {
         let client = one_of(&self.storm.clients, self.rng);
         let lasts = self.rng.random_range(200..=4_000);
+        let is_member = client.contains('/');
+        if is_member && !self.storm.member_events.is_empty() && self.rng.random_bool(0.5) {
+            let event = one_of(self.storm.member_events, self.rng);
+            self.at_event(event, &client);
+        }
         match gust {
             Gust::LateRequests if self.storm.has_late_packets => {
                 self.delay_briefly(&named(&client), lasts / 2);
@@ -310,6 +425,10 @@ impl Drawing<'_> {
     }
 
     fn cut(&mut self, links: Links, millis: u64) {
+        if !self.storm.has_late_packets {
+            // TCP would send the requests of a closed connection again when the links are back.
+            self.step(Action::ForgetConnections { links: links.clone() });
+        }
         if self.storm.has_late_packets && self.rng.random_bool(0.5) {
             self.step(Action::Hold { links, lasts: lasting(millis) });
         } else {
@@ -317,12 +436,13 @@ impl Drawing<'_> {
         }
     }
 
-    fn fail(&mut self, broker: &str) -> u64 {
+    fn failure(&self, broker: &str) -> Action {
         let node = named(broker);
-        match self.weak {
-            Some(_) => self.away(Action::PowerLoss { node }, broker),
-            None => self.away(Action::Crash { node }, broker),
-        }
+        if self.weak.is_some() { Action::PowerLoss { node } } else { Action::Crash { node } }
+    }
+
+    fn fail(&mut self, broker: &str) -> u64 {
+        self.away(self.failure(broker), broker)
     }
 
     /// Adds an action that ends a broker's process, and the restart.

@@ -51,7 +51,7 @@ fn leader() -> NodeRef {
     NodeRef::Leader(first_partition())
 }
 
-fn named(name: &str) -> NodeRef {
+pub(super) fn named(name: &str) -> NodeRef {
     NodeRef::Name(name.to_owned())
 }
 

@@ -9,7 +9,7 @@ use retrial_plan::{Action, End, Plan, Span, Start, Trigger};
 use super::small_clusters::{self, Setting};
 use super::steps::{Drawn, node, span, step};
 use super::swarm::{values_of, varied};
-use super::{blank::set, draw::Campaign};
+use super::{actors::config, blank::set, draw::Campaign};
 
 /// The plans of `quorum`, a minute later, with a node that was away.
 pub const SNAPSHOTS: Campaign = Campaign {
@@ -51,6 +51,8 @@ fn postpone(plan: &mut Plan) {
         }
     }
     for producer in plan.producers.values_mut() {
+        // A leader may be away for all of its records, so it must not give them up at the first error.
+        producer.config = config(&[("batch.size", "0")]);
         if let Start::At(at) = &mut producer.start {
             at.0 += LATER.0;
         }

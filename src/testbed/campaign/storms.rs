@@ -7,13 +7,13 @@ use proptest::{prelude::*, test_runner::TestRng};
 use retrial_checker::CoverageGoal::*;
 use retrial_plan::{
     Action, App, ConfigMap, Controllers, EffectKind, EventName, Expectation, GroupPlan, Guarantee,
-    LoopStep, NodeRef, OnError, Plan, ProducerApp, ProducerPlan, SeekTo, Span, SpanRange, Start,
-    Step, TextTemplate, Trigger,
+    LoopStep, NodeRef, OnError, Plan, ProducerApp, ProducerExit, ProducerPlan, SeekTo, Span,
+    SpanRange, Start, Step, TextTemplate, Trigger,
 };
 
 use super::actors::{config, first_partition, topic_name, up_to, writer};
 use super::blank::{blank, cluster, set, topic};
-use super::claims::{holds, keep_claims};
+use super::claims::{has, holds, keep_claims};
 use super::gusts::{Gust, OF_BROKERS, OF_REPLICAS, Storm, one_of};
 use super::nemeses::{step, when};
 use super::pipelines::{self, PIPELINE, PRODUCER, SINK};
@@ -50,6 +50,12 @@ storms! {
     STORM_ZOMBIES "storm-zombies"
         "the same with producers that are replaced, time out, and send requests that arrive late"
         Just(plain()), zombies, &[TransactionTakenOver, TransactionTimedOut];
+    STORM_LATE_REQUESTS "storm-late-requests"
+        "the same with batches, verifications and markers that arrive when their transaction has ended"
+        Just(plain()), late_requests, &[SendOutcomeUnknown, TransactionCoordinatorMoved];
+    STORM_HANDOVERS "storm-handovers"
+        "a pipeline has each effect once, while its members stand still or die in the middle of their transactions"
+        pipelines::plans(), handovers, &[SessionExpired];
     STORM_PIPELINES "storm-pipelines"
         "a pipeline has each effect once, while its members and coordinators change all the time"
         pipelines::plans(), pipeline, &[TransactionCoordinatorMoved, SessionExpired];
@@ -107,6 +113,10 @@ const HURRIED_CLIENTS: [(&str, &str); 4] = [
     ("socket.connection.setup.timeout.ms", "500"),
 ];
 
+/// A producer that gives a batch up while its leader still waits for the coordinator.
+const IMPATIENT: [(&str, &str); 2] =
+    [("delivery.timeout.ms", "400"), ("request.timeout.ms", "390")];
+
 /// Shortens the times in which brokers and clients notice a fault.
 fn hurry(plan: &mut Plan, rng: &mut TestRng) {
     plan.cluster.config.extend(config(&HURRIED_BROKERS));
@@ -118,7 +128,11 @@ fn hurry(plan: &mut Plan, rng: &mut TestRng) {
     ]));
     set(plan, "first-sequence-on-empty-state", "zero");
     for producer in plan.producers.values_mut() {
+        let is_impatient = has(producer, IMPATIENT[0].0, IMPATIENT[0].1);
         producer.config.extend(config(&HURRIED_CLIENTS));
+        if is_impatient {
+            producer.config.extend(config(&IMPATIENT));
+        }
     }
     for group in plan.groups.values_mut() {
         if group.client == Default::default() {
@@ -150,6 +164,7 @@ fn storm(plan: &Plan, gusts: &[Gust], events: &[EventName]) -> Storm {
     Storm {
         gusts: [OF_BROKERS, gusts].concat(),
         events: [OF_REPLICAS, events].concat(),
+        member_events: &[],
         during: GUSTS_MS.0..=GUSTS_MS.1,
         clients: plan.producers.keys().chain(members).cloned().collect(),
         has_late_packets: true,
@@ -272,8 +287,11 @@ fn producers(plan: &mut Plan, rng: &mut TestRng) {
         producer.config.extend(config(&[("delivery.timeout.ms", expires), ("linger.ms", "0")]));
     }
     keep_records(plan, rng);
+    // After an expired batch a producer sends the next ones again in a new epoch, and no leader knows their late copies then.
+    let has_late_packets = rng.random_bool(0.5);
+    keep_claims(plan, |it| !(has_late_packets && it == Guarantee::NoDuplicateAppend));
     let gusts = [Gust::LostAnswers, Gust::LateRequests, Gust::ClientCutOff].repeat(2);
-    storm(plan, &gusts, &[EventName::Deduplicated]).add_to(plan, rng);
+    Storm { has_late_packets, ..storm(plan, &gusts, &[EventName::Deduplicated]) }.add_to(plan, rng);
 }
 
 /// The way in which a topic loses records.
@@ -341,11 +359,10 @@ fn make_again(plan: &mut Plan, rng: &mut TestRng) {
     }
     let topic = topic_name(0);
     add_step(plan, at, Action::DeleteTopic { topic: topic.clone() });
-    add_step(
-        plan,
-        at + 150,
-        Action::CreateTopic { topic, partitions: 1, replication_factor: Some(3) },
-    );
+    let create = Action::CreateTopic { topic, partitions: 1, replication_factor: Some(3) };
+    add_step(plan, at + 150, create.clone());
+    // The controller refuses it while brokers are away, so the operator tries again after the storm.
+    add_step(plan, LOAD_MS - 100, create);
     plan.cluster.config.extend(config(&[("auto.create.topics.enable", "false")]));
 }
 
@@ -393,6 +410,24 @@ fn transactions(plan: &mut Plan, rng: &mut TestRng) {
     if rng.random_bool(0.3) {
         delete_in_transaction(plan, rng);
     }
+    if rng.random_bool(0.4) {
+        leave_transaction_open(plan, rng);
+    }
+}
+
+/// Adds a producer that ends for good in the middle of a transaction. Only a coordinator's timer aborts that.
+fn leave_transaction_open(plan: &mut Plan, rng: &mut TestRng) {
+    let settings = config(&[("transactional.id", "kiosk"), ("transaction.timeout.ms", "3000")]);
+    let mut kiosk = writer(topic_name(0), 1, 0, settings);
+    kiosk.key = Some(TextTemplate("kiosk".into()));
+    kiosk.start = Start::At(Span::from_millis(rng.random_range(LOAD_MS / 2..GUSTS_MS.1)));
+    kiosk.app = ProducerApp {
+        records_per_transaction: 2,
+        flush: true,
+        exit: ProducerExit::Abandon,
+        ..kiosk.app
+    };
+    plan.producers.insert("kiosk".into(), kiosk);
 }
 
 /// Adds another topic, which is deleted while a transaction is open in it. Its marker has no partition then.
@@ -421,21 +456,34 @@ fn zombies(plan: &mut Plan, rng: &mut TestRng) {
     }
     let has_late_packets = keep_transactions(plan, rng);
     use Gust::*;
-    let gusts = [
-        LateRequests,
-        LateRequests,
-        LostAnswers,
-        ClientPause,
-        ClientPause,
-        ClientCutOff,
-        LateMarker,
-        LateMarker,
-        OvertakenVerification,
-    ];
+    let of_clients = [LateRequests, LostAnswers, ClientPause, ClientPause, ClientCutOff];
+    let gusts = [&of_clients[..], &[LateRequests, LateMarker, OvertakenVerification]].concat();
     let mut storm = Storm { has_late_packets, ..storm(plan, &gusts.repeat(2), OF_TRANSACTIONS) };
     storm.clients = plan.producers.keys().cloned().collect();
     storm.add_to(plan, rng);
     add_readers(plan, rng);
+}
+
+/// With transaction version 2 the markers are late. With version 1, where an abort keeps the epoch, it is the batches.
+fn late_requests(plan: &mut Plan, rng: &mut TestRng) {
+    plan.topics[&topic_name(0)].partitions = 3;
+    for name in ["shop", "web"] {
+        add_transactional(plan, name, name, &[3, 6], rng);
+        plan.producers[name].key = Some(TextTemplate("{i}".into()));
+    }
+    let has_late_packets = keep_transactions(plan, rng);
+    use Gust::*;
+    let mut gusts = vec![MarkerOfTheDead, LostAnswers, Lagging];
+    if has_late_packets {
+        gusts.extend([LateMarker, LateMarker, LateMarker, LateRequests]);
+    } else {
+        gusts.extend([OvertakenVerification, HeldUntilDecision].repeat(3));
+        for producer in plan.producers.values_mut() {
+            producer.config.extend(config(&IMPATIENT));
+        }
+    }
+    Storm { gusts, has_late_packets, ..storm(plan, &[], OF_TRANSACTIONS) }.add_to(plan, rng);
+    add_reader(plan, "early", 0, RACKS[0], rng);
 }
 
 const OF_GROUPS: &[EventName] = {
@@ -448,6 +496,18 @@ const OF_MEMBERS: &[Gust] = {
 };
 
 fn pipeline(plan: &mut Plan, rng: &mut TestRng) {
+    busy_pipeline(plan, 2, rng).add_to(plan, rng);
+}
+
+fn handovers(plan: &mut Plan, rng: &mut TestRng) {
+    use Gust::*;
+    let storm = busy_pipeline(plan, 3, rng);
+    let gusts = vec![ClientPause, ClientPause, ClientCrash, ClientCutOff, LateRequests];
+    Storm { gusts, clients: plan.groups[PIPELINE].members.clone(), ..storm }.add_to(plan, rng);
+}
+
+/// Leaves a pipeline with so many members and short sessions, and returns the storm for it.
+fn busy_pipeline(plan: &mut Plan, members: u32, rng: &mut TestRng) -> Storm {
     plan.steps.clear();
     plan.cluster.controllers = Controllers::Apart(1);
     plan.groups.shift_remove(SINK);
@@ -457,7 +517,7 @@ fn pipeline(plan: &mut Plan, rng: &mut TestRng) {
     producer.records = 80;
     producer.every = up_to(2 * LOAD_MS / producer.records);
     let group = &mut plan.groups[PIPELINE];
-    group.members = (1..=2).map(|member| format!("{PIPELINE}/{member}")).collect();
+    group.members = (1..=members).map(|member| format!("{PIPELINE}/{member}")).collect();
     group.app.process = up_to(rng.random_range(0..=150));
     group
         .config
@@ -476,7 +536,8 @@ fn pipeline(plan: &mut Plan, rng: &mut TestRng) {
     }
     let is_first = plan.behaviour.changed().any(|(switch, _)| switch.key == "transaction-version");
     let storm = storm(plan, OF_MEMBERS, &[OF_GROUPS, OF_TRANSACTIONS].concat());
-    Storm { has_late_packets: !is_first, ..storm }.add_to(plan, rng);
+    let member_events = &[EventName::OffsetsSent, EventName::OffsetsSent, EventName::Polled];
+    Storm { has_late_packets: !is_first, member_events, ..storm }
 }
 
 fn group(plan: &mut Plan, rng: &mut TestRng) {
@@ -484,25 +545,37 @@ fn group(plan: &mut Plan, rng: &mut TestRng) {
 }
 
 fn classic_group(plan: &mut Plan, rng: &mut TestRng) {
-    shake_group(
-        plan,
-        &[Gust::ClientCrash, Gust::SlowClient, Gust::CrashInSlowRebalance].repeat(5),
-        rng,
-    );
+    use Gust::*;
+    let gusts =
+        [ClientCrash, SlowClient, LateRequests, CrashInSlowRebalance, CrashInSlowAssignment];
+    shake_group(plan, &gusts.repeat(4), rng);
+    // Static members seldom have another rebalance than their first.
+    let first =
+        Storm { gusts: vec![CrashInSlowAssignment], during: 0..=0, ..of_members(plan, &[]) };
+    first.add_to(plan, rng);
+}
+
+fn of_members(plan: &Plan, gusts: &[Gust]) -> Storm {
+    let members = plan.groups[0].members.iter().filter(|name| !name.ends_with("twin"));
+    Storm {
+        may_lose_power: false,
+        member_events: &[EventName::Committing, EventName::Committing, EventName::Joined],
+        during: 9_000..=20_000,
+        clients: members.cloned().collect(),
+        ..storm(plan, gusts, &OF_GROUPS.repeat(2))
+    }
 }
 
 /// Keeps the faults of the campaign `groups`. At the end the topic may grow, and no later rebalance makes up for a mistake.
 fn shake_group(plan: &mut Plan, gusts: &[Gust], rng: &mut TestRng) {
     plan.cluster.controllers = Controllers::Apart(1);
-    let members = plan.groups[0].members.iter().filter(|name| !name.ends_with("twin"));
-    let storm = Storm {
-        may_lose_power: false,
-        during: 9_000..=20_000,
-        clients: members.cloned().collect(),
-        ..storm(plan, gusts, &OF_GROUPS.repeat(2))
-    };
-    storm.add_to(plan, rng);
+    of_members(plan, gusts).add_to(plan, rng);
     plan.producers[0].records = 140;
+    // The operator may fail to create a second topic in the storm, and its producer then has nothing to be judged by.
+    if let Some((second, _)) = plan.producers.get_index(1) {
+        let claim = holds(Guarantee::AckedRecordsSurvive, second);
+        plan.expectations.retain(|it| *it != claim);
+    }
     if rng.random_bool(0.5) && !plan.groups[0].config.contains_key("group.instance.id") {
         add_step(plan, 24_000, Action::AddPartitions { topic: topic_name(0), partitions: 10 });
     }
@@ -514,7 +587,16 @@ fn queue(plan: &mut Plan, rng: &mut TestRng) {
     plan.producers.truncate(1);
     plan.producers[0].records = 150;
     plan.producers[0].every = up_to(100);
+    if rng.random_bool(0.3) {
+        plan.producers.clear();
+        add_transactional(plan, "shop", "shop", &[2, 4], rng);
+        add_transactional(plan, "web", "web", &[3, 6], rng);
+        let share = plan.groups[0].share.as_mut().expect("it is a share group");
+        share.extend(config(&[("share.isolation.level", "read_committed")]));
+    }
     let group = &mut plan.groups[0];
+    // The states are there before the first gust. Kafka empties one again if a request to initialize it comes late.
+    group.start = Start::default();
     group.app.process = up_to(rng.random_range(20..=90));
     group.config.extend(config(&[("max.poll.records", "5")]));
     let name = plan.groups.keys()[0].clone();
