@@ -149,7 +149,8 @@ pub(super) struct Hunt {
     #[arg(long, value_name = "VERSION|DIR")]
     pub kafka: Option<String>,
 
-    /// Run each drawn plan so many times more, with one of its faults moved onto an event
+    /// Run each drawn plan so many times more, with one of its faults moved onto an event. Plans that came
+    /// somewhere rare get more
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(..=100))]
     pub variations: u32,
 

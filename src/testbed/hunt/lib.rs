@@ -5,6 +5,7 @@
 //! | `anomaly` | says what a trial has found, and when two finds are the same |
 //! | `ground` | gives the plans of a hunt: those of a campaign, or of a file |
 //! | `onto_events` | moves a fault of a plan onto an event of its own first run |
+//! | `rare` | chooses the plans that came somewhere rare, which are varied again |
 //! | `search` | runs seeds on several threads |
 //! | `summary` | sums them up, in a form that can be continued and merged |
 //! | `shrink`, `smaller` | try smaller plans, and keep those with the same anomaly |
@@ -16,6 +17,7 @@ mod anomaly;
 mod futures;
 mod ground;
 mod onto_events;
+mod rare;
 mod search;
 mod shrink;
 mod smaller;

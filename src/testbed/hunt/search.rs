@@ -17,13 +17,15 @@ use retrial_checker::{Trial, Verdict, reached};
 use retrial_env::Lock;
 use retrial_plan::{Expectation, Plan};
 use retrial_trial::run_trial;
-use retrial_types::SortedSet;
 
 use crate::anomaly::{unexpected, without_numbers};
+use crate::rare::{Memory, States, rarest, window_before};
 use crate::{Find, Found, Ground, Summary, onto_events::onto_event};
 
 /// A variation that reaches something new earns another one, up to so many times the number that was asked for.
 const MOST_EARNED: u32 = 3;
+/// A plan that came somewhere rare gets so many times the number of variations again.
+const OF_A_RARE_PLAN: u32 = 8;
 
 /// The part of the seeds that one of several machines takes: those that leave `index` when divided by `count`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -66,7 +68,7 @@ pub struct Hunt {
 /// A trial, with the states and decisions that it reached and its unexpected anomalies.
 struct Examined {
     trial: Trial,
-    states: SortedSet<String>,
+    states: States,
     finds: Vec<Find>,
 }
 
@@ -76,6 +78,11 @@ impl Examined {
         let states = reached(&trial.history).into_iter().map(|state| state.to_string());
         let decisions = trial.decisions.0.iter().map(|name| (*name).to_owned());
         Examined { states: states.chain(decisions).collect(), finds: unexpected(&trial), trial }
+    }
+
+    /// Returns the states for which the plan may be kept. A find is reported by its own seed.
+    fn worth_keeping(&self) -> States {
+        if self.finds.is_empty() { self.states.clone() } else { States::new() }
     }
 }
 
@@ -124,20 +131,22 @@ impl Hunt {
     ) -> Result<(), String> {
         let waiting = BTreeMap::new();
         let queue = Lock::new(Queue { begun: done, done, waiting, ending: None, report });
+        let memory = Memory::default();
         thread::scope(|scope| {
             for _ in 0..threads {
-                scope.spawn(|| self.work(&queue));
+                scope.spawn(|| self.work(&queue, &memory));
             }
         });
         queue.into_inner().ending.unwrap_or(Ok(()))
     }
 
-    fn work(&self, queue: &Lock<Queue<impl FnMut(Summary) -> ControlFlow<()>>>) {
+    fn work(&self, queue: &Lock<Queue<impl FnMut(Summary) -> ControlFlow<()>>>, memory: &Memory) {
         loop {
             let Some(number) = queue.lock().take() else { return };
             let Some((ground, seed)) = self.seed(number) else { return };
-            let run =
-                AssertUnwindSafe(|| self.trials(ground, seed).map(|trials| sum(ground, &trials)));
+            let run = AssertUnwindSafe(|| {
+                self.trials(ground, seed, memory).map(|trials| sum(ground, seed, &trials))
+            });
             // The later seeds would wait for this one for ever.
             let result = catch_unwind(run).unwrap_or_else(|_| {
                 Err(format!("Retrial itself panicked in seed {seed} of {}", ground.name))
@@ -165,14 +174,17 @@ impl Hunt {
 
     /// Runs a seed's plan and its variations, until one of them finds something. A variation that reaches a new state
     /// or decision becomes the plan that is varied, and earns another variation.
-    fn trials(&self, ground: &Ground, seed: u64) -> Result<Vec<Examined>, String> {
+    fn trials(&self, ground: &Ground, seed: u64, memory: &Memory) -> Result<Vec<Examined>, String> {
         let mut trials = vec![Examined::run(&ground.plan(seed)?, seed)];
+        if !ground.is_drawn() || self.variations == 0 {
+            return Ok(trials);
+        }
+        memory.note(&ground.name, seed, trials[0].worth_keeping());
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut base = 0;
         let mut states = trials[0].states.clone();
         let mut variations = self.variations;
-        while ground.is_drawn()
-            && trials.len() <= variations as usize
+        while trials.len() <= variations as usize
             && trials.last().is_some_and(|last| last.finds.is_empty())
             && let Some(plan) = onto_event(&trials[base].trial, &mut rng)
         {
@@ -185,20 +197,67 @@ impl Hunt {
             }
             trials.push(varied);
         }
+        if let Some(window) = window_before(seed) {
+            self.vary_the_rarest(ground, window, memory, &mut trials)?;
+        }
         Ok(trials)
+    }
+
+    /// Adds variations of the window's rarest plans, until a trial finds something. A variation that comes to the same rare
+    /// place is varied further.
+    fn vary_the_rarest(
+        &self,
+        ground: &Ground,
+        window: RangeInclusive<u64>,
+        memory: &Memory,
+        trials: &mut Vec<Examined>,
+    ) -> Result<(), String> {
+        if trials.last().is_some_and(|last| !last.finds.is_empty()) {
+            return Ok(());
+        }
+        // The first stream of this seed has varied its own plan.
+        let mut rng = ChaCha8Rng::seed_from_u64(*window.end());
+        rng.set_stream(1);
+        let mut reached = Vec::new();
+        for seed in window {
+            let states = match memory.recall(&ground.name, seed) {
+                Some(states) => states,
+                None => Examined::run(&ground.plan(seed)?, seed).worth_keeping(),
+            };
+            reached.push((seed, states));
+        }
+        for (seed, rare) in rarest(&reached) {
+            let first = run_trial(&ground.plan(seed)?, None, seed);
+            let mut base = first.clone();
+            for _ in 0..OF_A_RARE_PLAN * self.variations {
+                // In the end a plan has no fault left that could be moved.
+                let plan = onto_event(&base, &mut rng).or_else(|| onto_event(&first, &mut rng));
+                let Some(plan) = plan else { break };
+                let varied = Examined::run(&Arc::new(plan), seed);
+                if rare.is_subset(&varied.states) {
+                    base = varied.trial.clone();
+                }
+                let has_found = !varied.finds.is_empty();
+                trials.push(varied);
+                if has_found {
+                    return Ok(());
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Runs the trial with this find again; `None` if none of the seed's trials has it.
     pub fn repeat(&self, found: &Found) -> Option<Trial> {
         let ground = self.grounds.iter().find(|ground| ground.name == found.ground)?;
         let Examined { trial, finds, .. } =
-            self.trials(ground, *found.seeds.first()?).ok()?.pop()?;
+            self.trials(ground, *found.seeds.first()?, &Memory::default()).ok()?.pop()?;
         finds.iter().any(|find| find.anomaly == found.find.anomaly).then_some(trial)
     }
 }
 
 /// Sums up the trials of one seed, of which only the last may have found something.
-fn sum(ground: &Ground, trials: &[Examined]) -> Summary {
+fn sum(ground: &Ground, seed: u64, trials: &[Examined]) -> Summary {
     let mut summary = Summary { seeds: 1, trials: trials.len() as u64, ..Summary::default() };
     for Examined { trial, states, .. } in trials {
         summary.simulated += trial.virtual_time;
@@ -216,7 +275,7 @@ fn sum(ground: &Ground, trials: &[Examined]) -> Summary {
     }
     finds.extend(Find::of_repetition(last, || run_trial(&last.plan, None, last.seed)));
     for find in finds {
-        let found = Found { ground: ground.name.clone(), count: 1, seeds: vec![last.seed], find };
+        let found = Found { ground: ground.name.clone(), count: 1, seeds: vec![seed], find };
         summary.merge(Summary { found: vec![found], ..Summary::default() });
     }
     summary

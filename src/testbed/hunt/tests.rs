@@ -147,6 +147,20 @@ fn a_variation_that_reaches_something_new_earns_another() {
 }
 
 #[test]
+fn the_last_seed_of_a_window_varies_its_rarest_plans_in_any_split() {
+    let hunt = |seeds, shard: &str| {
+        let grounds = vec![Ground::named("producers", &[]).unwrap()];
+        Hunt { grounds, seeds, shard: shard.parse().unwrap(), variations: 1 }
+    };
+    let last = sum_of(&hunt(63..=63, "0/1"), 0, 1);
+    assert!(last.trials > 8, "{}", last.trials);
+    // The whole hunt remembers the plans that the last seed alone has to run again.
+    let mut merged = sum_of(&hunt(60..=62, "0/1"), 0, 2);
+    merged.merge(last);
+    assert_eq!(merged, sum_of(&hunt(60..=63, "0/1"), 0, 1));
+}
+
+#[test]
 fn a_shard_is_one_of_its_count() {
     assert_eq!("7/8".parse(), Ok(Shard { index: 7, count: 8 }));
     for wrong in ["8/8", "0/0", "3", "-1/2", "a/b"] {

@@ -1,0 +1,90 @@
+//! Chooses the plans that came somewhere rare, so that a long hunt spends more of its trials on them.
+//!
+//! The last seed of each window of 64 compares the plans of all of them, and varies the rarest. So the result of a seed still
+//! depends on nothing but its number. The hunt remembers what each plan has reached, and runs those again that it does not
+//! know: the plans of other shards, and those from before a stop.
+
+use std::{collections::BTreeMap, ops::RangeInclusive};
+
+use retrial_env::Lock;
+use retrial_types::SortedSet;
+
+/// The number of seeds that are compared.
+pub(crate) const WINDOW: u64 = 64;
+/// A state is rare if at most so many plans of a window have reached it.
+const RARE: usize = 2;
+/// The most plans of a window that are kept.
+const MOST_KEPT: usize = 3;
+
+/// The states and decisions that a trial has reached.
+pub(crate) type States = SortedSet<String>;
+
+/// The states of the last plans, by their ground and their place in the window.
+#[derive(Default)]
+pub(crate) struct Memory(Lock<BTreeMap<(String, u64), (u64, States)>>);
+
+impl Memory {
+    pub(crate) fn note(&self, ground: &str, seed: u64, states: States) {
+        self.0.lock().insert((ground.to_owned(), seed % WINDOW), (seed, states));
+    }
+
+    pub(crate) fn recall(&self, ground: &str, seed: u64) -> Option<States> {
+        let known = self.0.lock();
+        let (of, states) = known.get(&(ground.to_owned(), seed % WINDOW))?;
+        (*of == seed).then(|| states.clone())
+    }
+}
+
+/// Returns the window that ends with this seed, if one does.
+pub(crate) fn window_before(seed: u64) -> Option<RangeInclusive<u64>> {
+    (seed % WINDOW == WINDOW - 1).then(|| seed - (WINDOW - 1)..=seed)
+}
+
+/// Returns the seeds with the most rare states, each with these states. A state counts only for the first that is kept.
+pub(crate) fn rarest(window: &[(u64, States)]) -> Vec<(u64, States)> {
+    let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
+    for state in window.iter().flat_map(|(_, states)| states) {
+        *counts.entry(state).or_default() += 1;
+    }
+    counts.retain(|_, count| *count <= RARE);
+    let mut kept = Vec::new();
+    while kept.len() < MOST_KEPT && !counts.is_empty() {
+        let of_seeds = window.iter().map(|(seed, states)| {
+            let rare: States =
+                states.iter().filter(|it| counts.contains_key(it)).cloned().collect();
+            (*seed, rare)
+        });
+        let (seed, rare) =
+            of_seeds.max_by_key(|(_, rare)| rare.len()).expect("a seed has the state");
+        counts.retain(|state, _| !rare.contains(*state));
+        kept.push((seed, rare));
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn states(names: &str) -> States {
+        names.split(' ').map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn each_rare_state_keeps_one_plan() {
+        let window = ["usual", "usual a", "usual a b", "usual c", "usual"].map(states);
+        let window: Vec<_> = (10..).zip(window).collect();
+        assert_eq!(rarest(&window), [(12, states("a b")), (13, states("c"))]);
+        assert_eq!(rarest(&vec![(1, states("usual")); 3]), []);
+    }
+
+    #[test]
+    fn the_memory_has_one_window() {
+        let memory = Memory::default();
+        memory.note("groups", 3, states("a"));
+        memory.note("groups", 3 + WINDOW, states("b"));
+        assert_eq!(memory.recall("groups", 3), None);
+        assert_eq!(memory.recall("groups", 3 + WINDOW), Some(states("b")));
+        assert_eq!(memory.recall("queues", 3 + WINDOW), None);
+    }
+}
