@@ -13,7 +13,7 @@ use crate::switch::{REACHED, VARIABLE};
 
 /// Limits the CPU-seconds and the kilobytes of a seed, runs it, and prints its CPU time.
 const SHELL: &str = r#"ulimit -t "$1"; ulimit -v 8000000; shift; "$@"; times"#;
-const SECONDS_OF_A_SEED: &str = "30";
+const SECONDS_OF_A_SEED: &str = "60";
 const SECONDS_OF_SHRINKING: &str = "600";
 
 /// The program of the copy.
