@@ -170,12 +170,14 @@ impl Queue<'_, '_> {
             let mut loads = holds.iter().filter_map(|it| it.load);
             let successor =
                 loads.rfind(|it| it.id < told.id && load.is_some_and(|own| own.id < it.id));
-            let cause = if successor.is_some() { Cause::LockLost } else { Cause::Unexplained };
-            found.add(
-                partition,
-                *offset,
-                self.reason(cause, [*told, *acquired].into_iter().chain(successor)),
-            );
+            let order = load.and_then(|load| self.order_before(load)).filter(|it| it.id > told.id);
+            let cause = match (order, successor) {
+                (Some(_), _) => Cause::OffsetsReset,
+                (None, Some(_)) => Cause::LockLost,
+                (None, None) => Cause::Unexplained,
+            };
+            let events = [*told, *acquired].into_iter().chain(order.or(successor));
+            found.add(partition, *offset, self.reason(cause, events));
         }
         let what = |it| format!("{} got {it} again after its acknowledgement", self.group);
         Verdict::of(

@@ -178,7 +178,7 @@ impl<'i, 'a> Queue<'i, 'a> {
     }
 
     /// Returns the last step before a load in which an operator deleted or set the group's offsets.
-    fn order_before(&self, load: &Event) -> Option<&'a Event> {
+    pub(crate) fn order_before(&self, load: &Event) -> Option<&'a Event> {
         let steps = &self.index.history.setup.groups.get(self.group)?.deleted_by;
         self.index.history.events[..load.id.0 as usize].iter().rfind(|event| {
             matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if steps.contains(step))
