@@ -1,6 +1,6 @@
 //! Checks the invariants when a role, a high watermark or an ISR changes.
 
-use retrial_history::{BatchAt, Event, EventId, Setup};
+use retrial_history::{BatchAt, ElectionKind, Event, EventId, Setup};
 use retrial_types::{Offset, SortedSet};
 
 use super::invariant::{Invariant, Seen};
@@ -105,6 +105,12 @@ impl<'a> Partition<'a> {
         self.examine(Invariant::FollowersKeepCommitted);
         let own = self.replicas.get(&**cut.node)?.log.at(cut.to)?;
         let shown = self.committed.at(cut.to).filter(|shown| shown.batch == own.batch)?;
+        // A deposed leader may go on with its followers after an unclean election, and what it shows then is lost.
+        let mut later = self.elections.iter().filter(|(epoch, _)| **epoch > shown.epoch);
+        if later.any(|(_, (how, elected))| *how == ElectionKind::Unclean && *elected < shown.event)
+        {
+            return None;
+        }
         let Truncation { node, from, to, event } = cut;
         let what = format!("{node} truncates {} from {from} to {to}, which is committed", self.id);
         let why = vec![

@@ -82,6 +82,8 @@ const REPLICAS: &str = "
 
     # A follower keeps what is committed.
     b2 cuts 2..1 => !followers-keep-committed Unexplained
+    # It need not keep what a deposed leader has shown after an unclean election.
+    c shrinks b3; c elects b3 unclean; b3 leads 1@2; b1 writes 2 0; b2 copies 2 0; b1 shows 3; b2 cuts 3..2 =>
 
     # A recovery finds what was synced, unless the disk lied or the process reached it no more.
     b2 syncs 2; b2 loses-power; b2 boots; b2 recovers 1 => !synced-stays Unexplained
