@@ -120,6 +120,11 @@ impl<'a> Incarnations<'a> {
         all.first().is_some_and(|first| first.created < incarnation.created)
     }
 
+    /// True if the partition at the end is not the first of its name.
+    pub(crate) fn was_made_again(&self, partition: &TopicPartition) -> bool {
+        self.is_again(partition, self.last(partition))
+    }
+
     /// True if records or topics were deleted.
     pub(crate) fn have_deletions(&self) -> bool {
         let mut all = self.of.values().flatten();

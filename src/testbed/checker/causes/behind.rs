@@ -77,7 +77,7 @@ fn position_of_deleted_topic(
     };
     let mut polls =
         index.delivered_to(group).filter(|(_, record, _)| record.partition == *partition);
-    let is_stuck = index.incarnations.is_again(partition, incarnation)
+    let is_stuck = index.incarnations.was_made_again(partition)
         && *offset > Offset(0)
         && !polls.any(|(poll, ..)| incarnation.has(poll.id));
     let created = index.history.event(incarnation.created());

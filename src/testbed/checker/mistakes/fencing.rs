@@ -65,7 +65,7 @@ fn of_older_epoch(
     let [since, taken] = [first, second].map(|append| index.history.event(append.event));
     // Half of the time, because the timestamps of records decide.
     let may_forget = index.is_compacted(partition)
-        || index.incarnations.is_again(partition, index.incarnations.last(partition))
+        || index.incarnations.was_made_again(partition)
         || u128::from(taken.at - since.at)
             >= index.history.setup.producer_id_expiration.as_nanos() / 2
         || has_fault(index, FaultKind::MovedClock);

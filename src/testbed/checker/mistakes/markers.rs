@@ -19,7 +19,7 @@ type Copies<'a> = HashMap<Offset, Vec<(&'a Event, BatchAt)>>;
 pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
     for (partition, log) in &index.logs {
         let is_compacted = index.is_compacted(partition);
-        let is_again = index.incarnations.is_again(partition, index.incarnations.last(partition));
+        let is_again = index.incarnations.was_made_again(partition);
         if !is_compacted || is_again || index.transactions.all.is_empty() {
             continue;
         }

@@ -379,13 +379,16 @@ impl<'a> Partition<'a> {
     /// controller has elected the new one.
     fn joined_unasked(&mut self, event: &Event, isr: &SortedSet<&'a str>) -> Option<Seen> {
         let before = &self.reported.as_ref()?.isr;
-        let mut joined: Vec<&str> = isr.difference(before).copied().collect();
+        let joined: Vec<&str> = isr.difference(before).copied().collect();
         let is_elected = joined.len() == isr.len();
-        joined.retain(|member| {
-            let request = self.invited.iter().position(|invited| invited == member);
-            request.map(|request| self.invited.remove(request)).is_none()
-        });
-        let member = joined.first().filter(|_| !is_elected)?;
+        let mut unasked = None;
+        for member in joined {
+            match self.invited.iter().position(|invited| *invited == member) {
+                Some(request) => _ = self.invited.remove(request),
+                None => unasked = unasked.or(Some(member)),
+            }
+        }
+        let member = unasked.filter(|_| !is_elected)?;
         let what =
             format!("{member} joins the ISR of {}, and no leader has asked for that", self.id);
         Some(Seen::new(Invariant::IsrByLeader, what.clone(), vec![Evidence::new(event.id, what)]))
