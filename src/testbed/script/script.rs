@@ -52,6 +52,7 @@ pub fn history_of(text: &str) -> History {
         match words[0] {
             "log" => script.final_log(&words[1..]),
             "stuck" => script.trial(TrialEvent::NoProgress { what: words[1..].join(" ").into() }),
+            "still" => script.trial(TrialEvent::StoodStill { what: words[1..].join(" ").into() }),
             "wait" => script.at += words[1].parse::<u64>().unwrap() * 1_000_000,
             "step" => script.step(words[1], &words[2..]),
             "panic" => script.trial(MachineEvent::Crashed { message: "bug".into() }),

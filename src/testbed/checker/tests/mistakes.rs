@@ -161,6 +161,27 @@ fn what_nothing_else_explains_is_told_as_the_mistake_of_its_component() {
         * c deletes orders; c makes b1 =>
         = unexplained billing lag-drains 0@2
 
+        # a trial stands still, and a partition has refused a marker
+        shop initialises till
+        shop acks 0
+        b1 lacks-marker till orders-0 InvalidProducerEpochException
+        still shop has not sent everything
+        log 0
+        = transaction-not-ended cluster protocol-kept
+        * still => b1 gets-marker till orders-0; still
+        = holds cluster protocol-kept
+
+        # a member passes max.poll.interval.ms once
+        shop acks 0
+        billing/1 boots
+        billing/1 joins 1 orders-0
+        billing/1 leaves poll-timeout
+        log 0
+        = poll-timeout billing lag-drains 0@0
+        It is no reason any more when the member has joined again.
+        * log 0 => billing/1 joins 2 orders-0; log 0
+        = unexplained billing lag-drains 0@0
+
         # a transaction is committed
         shop initialises till
         shop opens
