@@ -25,7 +25,7 @@ use crate::{
     current_config::CurrentConfig,
     current_tls::CurrentTls,
     events::Observer,
-    fetch_sessions::shared::FetchSessions,
+    fetch_sessions::cache::{Limits, SessionCache},
     groups::coordinators::{GroupKind, Groups},
     metadata::{log::MetadataLog, store::MetadataStore, subscriber::Subscriber},
     partition::{isr_changes::IsrChanges, partitions::Partitions, shared::Shared},
@@ -416,6 +416,8 @@ impl Basis {
         let states = Arc::new(ShareStates::new(logs.clone(), ShareKind::new(logs)));
         let connector = self.connector.clone();
         let persister = Persister::new(context.clone(), states, Arc::clone(&forwarding), connector);
+        let sessions =
+            SessionCache::new(Limits::of(&config.config), env.rng.stream("fetch-session-ids"));
         let services = Services {
             context: context.clone(),
             tls: self.tls.clone(),
@@ -424,7 +426,7 @@ impl Basis {
             shares: Arc::new(Shares::new(persister)),
             transactions: Arc::new(transactions),
             verification,
-            fetch_sessions: FetchSessions::new(env, &config.config),
+            fetch_sessions: Lock::new(sessions),
             producer_ids,
             quorum: self.quorum.clone(),
             forwarding,

@@ -24,12 +24,10 @@ use crate::{
     api::{call::Sender, current_leader::CurrentLeaders, nodes::ask_replica, services::missing},
     fetch_sessions::{
         cache::Demand,
-        fetch_read::{Limits, Reader, Wanted, Wants, read_or_wait},
-        session::{
-            Answered, FetchParams, PartitionKey, PartitionRead, Read, Redirect,
-            RequestedPartitions, Standing, TopicKey,
-        },
+        fetch_read::{Limits, Wanted, read_or_wait},
+        session::{Answered, PartitionKey, Read, RequestedPartitions, Standing, TopicKey},
     },
+    partition::read::{FetchParams, PartitionRead, Reader, Redirect},
 };
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 4, max: 18 };
@@ -47,39 +45,36 @@ const HIGH_WATERMARK_SINCE: i16 = 18;
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let request: FetchRequest = call.request()?;
-    let is_replica = replica(&request, call.version()).0.0 >= 0;
-    if is_replica && call.client.sender == Sender::Client {
-        let key = ApiKey::Fetch as i16;
-        let version = call.version();
-        return Err(Close::NotServed { key, version });
+    let follower = follower(&request, call.version());
+    if follower.is_some() && call.client.sender == Sender::Client {
+        return Err(Close::NotServed { key: ApiKey::Fetch as i16, version: call.version() });
     }
     if is_about_metadata(&request) && call.client.sender == Sender::Anyone {
         return fetch_metadata(services, call, request).await;
     }
     services.wait_until_open().await?;
     let metadata = services.metadata.metadata_version();
-    let follower = is_replica.then(|| replica(&request, call.version()));
     let demand = demand(&request, call.version(), Standing { metadata, follower });
-    let mut turn = match services.fetch_sessions.begin(services.context.now(), demand) {
+    let turn = services.fetch_sessions.lock().begin(services.context.now(), demand);
+    let mut turn = match turn {
         Ok(turn) => turn,
-        Err(code) => {
-            return call.answer(&FetchResponse::default().with_error_code(code.code()));
-        }
+        Err(code) => return call.answer(&FetchResponse::default().with_error_code(code.code())),
     };
     let limits = limits(services, call, &request);
-    let is_rack_aware = services.config.config.replication.rack_aware_reads;
-    let reader = reader(&request, call.version(), is_rack_aware);
-    let reads = take(&mut turn.reads);
-    let idle = take(&mut turn.idle);
-    let mut wants = Wants::new(look_up(services, call, reads), idle);
-    read_or_wait(&services.context, &reader, &limits, &mut wants).await;
-    let (mut answers, idle) = wants.end(&reader);
+    let reader = match follower {
+        Some((id, epoch)) => Reader::Follower { id, epoch },
+        None => client(services, &request, call.version()),
+    };
+    let wanted = look_up(services, call, take(&mut turn.reads));
+    let mut answers =
+        read_or_wait(&services.context, &reader, &limits, wanted, &mut turn.idle).await;
     let records = answers.iter().filter_map(|answer| answer.found.records.as_ref());
-    if !is_replica && !call.may_fetch(records.map(Slice::len).sum()) {
-        return call.answer(&services.fetch_sessions.postpone(&turn));
+    if follower.is_none() && !call.may_fetch(records.map(Slice::len).sum()) {
+        let empty = services.fetch_sessions.lock().postpone(&turn);
+        return call.answer(&empty);
     }
-    let now = services.context.now();
-    let mut head = services.fetch_sessions.finish(now, &turn, &mut answers, idle);
+    let mut head =
+        services.fetch_sessions.lock().finish(services.context.now(), turn, &mut answers);
     if call.version() >= LEADERS_SINCE {
         head.node_endpoints = tell_leaders(services, &mut answers);
     }
@@ -103,46 +98,46 @@ async fn fetch_metadata(services: &Services, call: &Call<'_>, mut request: Fetch
     call.answer(&to_fetch_response(&response))
 }
 
-fn replica(request: &FetchRequest, version: i16) -> (BrokerId, BrokerEpoch) {
-    match version {
-        REPLICA_STATE_SINCE.. => {
-            let state = &request.replica_state;
-            (BrokerId(state.replica_id.0), BrokerEpoch(state.replica_epoch))
-        }
-        _ => (BrokerId(request.replica_id.0), BrokerEpoch::NONE),
-    }
+/// Returns the follower that sent the request; `None` for a client.
+fn follower(request: &FetchRequest, version: i16) -> Option<(BrokerId, BrokerEpoch)> {
+    let state = &request.replica_state;
+    let (id, epoch) = match version {
+        REPLICA_STATE_SINCE.. => (state.replica_id.0, BrokerEpoch(state.replica_epoch)),
+        _ => (request.replica_id.0, BrokerEpoch::NONE),
+    };
+    (id >= 0).then_some((BrokerId(id), epoch))
 }
 
-fn reader(request: &FetchRequest, version: i16, is_rack_aware: bool) -> Reader {
+fn client(services: &Services, request: &FetchRequest, version: i16) -> Reader {
     let isolation = IsolationLevel::of_id(request.isolation_level);
-    match replica(request, version) {
-        (id, epoch) if id.0 >= 0 => Reader::Follower { id, epoch },
-        _ if version >= FOLLOWERS_READ_SINCE => {
-            let rack = if is_rack_aware { request.rack_id.to_string() } else { String::new() };
-            Reader::Client { from: ReadFrom::AnyReplica, rack, isolation }
-        }
-        _ => Reader::Client { from: ReadFrom::Leader, rack: String::new(), isolation },
+    if version < FOLLOWERS_READ_SINCE {
+        return Reader::Client { from: ReadFrom::Leader, rack: String::new(), isolation };
     }
+    let is_rack_aware = services.config.config.replication.rack_aware_reads;
+    let rack = if is_rack_aware { request.rack_id.to_string() } else { String::new() };
+    Reader::Client { from: ReadFrom::AnyReplica, rack, isolation }
 }
 
 fn limits(services: &Services, call: &Call<'_>, request: &FetchRequest) -> Limits {
-    let bytes = |bytes: i32| usize::try_from(bytes).unwrap_or_default();
     let most = services.config.config.fetch_max_bytes.min(call.most_to_fetch());
-    let max_bytes = bytes(request.max_bytes).min(most);
+    let max_bytes = usize::try_from(request.max_bytes).unwrap_or_default().min(most);
+    let min_bytes = usize::try_from(request.min_bytes).unwrap_or_default().min(max_bytes);
     let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or_default());
-    Limits { min_bytes: bytes(request.min_bytes).min(max_bytes), max_bytes, wait }
+    Limits { min_bytes, max_bytes, wait }
+}
+
+fn topic_key(version: i16, name: &WireTopicName, id: Uuid) -> TopicKey {
+    match version {
+        TOPIC_IDS_SINCE.. => TopicKey::Id(id),
+        _ => TopicKey::Name(TopicName::from(name.as_str())),
+    }
 }
 
 /// Copies what the request wants, because a session keeps it.
 fn demand(request: &FetchRequest, version: i16, standing: Standing) -> Demand {
-    let topic_ids = version >= TOPIC_IDS_SINCE;
-    let topic_key = |name: &WireTopicName, id: Uuid| match topic_ids {
-        true => TopicKey::Id(id),
-        false => TopicKey::Name(TopicName::from(name.as_str())),
-    };
     let mut asks = RequestedPartitions::new();
     for topic in &request.topics {
-        let key = topic_key(&topic.topic, topic.topic_id);
+        let key = topic_key(version, &topic.topic, topic.topic_id);
         for asked in &topic.partitions {
             let ask = FetchParams {
                 fetch_offset: asked.fetch_offset,
@@ -156,15 +151,16 @@ fn demand(request: &FetchRequest, version: i16, standing: Standing) -> Demand {
     }
     let mut forgotten = HashSet::new();
     for topic in &request.forgotten_topics_data {
-        let key = topic_key(&topic.topic, topic.topic_id);
-        let key = |partition: &i32| PartitionKey { topic: key.clone(), partition: *partition };
-        forgotten.extend(topic.partitions.iter().map(key));
+        let key = topic_key(version, &topic.topic, topic.topic_id);
+        for &partition in &topic.partitions {
+            forgotten.insert(PartitionKey { topic: key.clone(), partition });
+        }
     }
     Demand {
         session_id: request.session_id,
         epoch: request.session_epoch,
         standing,
-        topic_ids,
+        topic_ids: version >= TOPIC_IDS_SINCE,
         asks,
         forgotten,
     }
@@ -178,8 +174,7 @@ fn by_topic(answers: Vec<Answered>) -> (Vec<FetchedTopic>, Vec<Slice>) {
     for Answered { read, mut found } in answers {
         let PartitionKey { topic: key, partition } = read.key;
         let of_topic = data(partition, &mut found);
-        let slice = found.records;
-        records.extend(slice.filter(|slice| slice.len() > 0));
+        records.extend(found.records.filter(|slice| slice.len() > 0));
         match topics.last_mut().filter(|_| last.as_ref() == Some(&key)) {
             Some(topic) => topic.partitions.push(of_topic),
             None => {
@@ -222,14 +217,13 @@ fn data(index: i32, found: &mut PartitionRead) -> FetchedPartition {
 fn look_up(services: &Services, call: &Call<'_>, reads: Vec<Read>) -> Vec<Wanted> {
     let image = services.metadata.applied_image();
     let by_topic = services.partitions.lock();
-    let find = |PartitionKey { topic, partition }: &PartitionKey| {
-        let name = name(&image, topic)?;
-        call.check(Operation::Read, Resource::Topic(name.as_str()))?;
-        let found = by_topic.get(name).and_then(|partitions| partitions.get(partition));
-        found.cloned().ok_or_else(|| missing(&image, name.as_str(), *partition))
-    };
     let wanted = reads.into_iter().map(|read| {
-        let found = find(&read.key);
+        let index = read.key.partition;
+        let found = name(&image, &read.key.topic).and_then(|name| {
+            call.check(Operation::Read, Resource::Topic(name.as_str()))?;
+            let found = by_topic.get(name).and_then(|partitions| partitions.get(&index));
+            found.cloned().ok_or_else(|| missing(&image, name.as_str(), index))
+        });
         Wanted::new(read, found)
     });
     wanted.collect()
@@ -238,10 +232,7 @@ fn look_up(services: &Services, call: &Call<'_>, reads: Vec<Read>) -> Vec<Wanted
 fn name<'a>(image: &'a Image, topic: &'a TopicKey) -> Result<&'a TopicName, ResponseError> {
     match topic {
         TopicKey::Name(name) => Ok(name),
-        TopicKey::Id(id) => match image.topic_by_id(*id) {
-            Some(topic) => Ok(&topic.name),
-            None => Err(ResponseError::UnknownTopicId),
-        },
+        TopicKey::Id(id) => Ok(&image.topic_by_id(*id).ok_or(ResponseError::UnknownTopicId)?.name),
     }
 }
 

@@ -10,8 +10,11 @@ use retrial_replica::{OffsetBound, Visibility};
 use crate::api::prelude::*;
 use crate::{
     context::Context,
-    fetch_sessions::fetch_read::{known_epoch, visibility},
-    partition::{log_view::ReplicaLog, partition::Partition},
+    partition::{
+        log_view::ReplicaLog,
+        partition::Partition,
+        read::{known_epoch, visibility},
+    },
 };
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 1, max: 11 };

@@ -8,7 +8,7 @@ use kafka_protocol::messages::{
 };
 
 use crate::api::prelude::*;
-use crate::{fetch_sessions::fetch_read::known_epoch, partition::log_view::ReplicaLog};
+use crate::partition::{log_view::ReplicaLog, read::known_epoch};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 2, max: 4 };
 

@@ -148,7 +148,7 @@ async fn wait_for_records(
         bytes: usize::try_from(request.max_bytes).unwrap_or_default(),
         min_one: MinOneMessage::Yes,
     };
-    let partitions: Vec<_> = open.iter().map(|(_, led)| Arc::clone(&led.partition)).collect();
+    let partitions: Vec<_> = open.iter().map(|(_, led)| &led.partition).collect();
     let is_done = || look(&open, &holder, budget, &mut found);
     wait_on(&services.context, max_wait(request), &partitions, is_done).await;
     found

@@ -1,5 +1,7 @@
 //! All fetch sessions of a broker, and which of them is evicted for a new one.
 
+use rand::RngExt;
+
 use crate::fetch_sessions::session::{
     Answered, FINAL_EPOCH, INITIAL_EPOCH, IdlePartitions, PartitionKey, Read, RequestedPartitions,
     Session, Standing, next_epoch, reads_of,
@@ -18,6 +20,18 @@ pub(crate) struct Limits {
     pub bytes: usize,
 }
 
+impl Limits {
+    pub(crate) fn of(config: &BrokerConfig) -> Self {
+        Limits {
+            slots: config.max_fetch_sessions,
+            // Fixed in Kafka too, in spite of its name: `MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS`.
+            eviction: Duration::from_secs(120),
+            // A thousand sessions of a thousand partitions, which is what Kafka's default of slots lets one expect.
+            bytes: 240 << 20,
+        }
+    }
+}
+
 /// The part of a request that concerns sessions and partitions.
 #[derive(Debug)]
 pub struct Demand {
@@ -32,7 +46,7 @@ pub struct Demand {
 
 /// One request, from what it wants to its answer.
 pub struct Turn {
-    context: Context,
+    session_use: SessionUse,
     /// The partitions to read, in any order.
     pub reads: Vec<Read>,
     /// Those that need no look while they stay as they are.
@@ -40,13 +54,14 @@ pub struct Turn {
 }
 
 impl Turn {
-    fn without_session(context: Context, asks: RequestedPartitions) -> Self {
-        Turn { context, reads: reads_of(asks), idle: IdlePartitions::default() }
+    fn without_session(session_use: SessionUse, asks: RequestedPartitions) -> Self {
+        Turn { session_use, reads: reads_of(asks), idle: IdlePartitions::default() }
     }
 }
 
+/// How a request uses a session (`FetchContext`).
 #[derive(Debug)]
-enum Context {
+enum SessionUse {
     Sessionless,
     /// Has a session made for it, if there is room.
     Full {
@@ -70,8 +85,9 @@ struct Worth {
 
 /// - `last_used` has every session.
 /// - `bytes` is the sum of what the sessions were counted as.
-pub(crate) struct SessionCache {
+pub struct SessionCache {
     limits: Limits,
+    ids: ChaCha8Rng,
     sessions: SortedMap<i32, Cached>,
     last_used: SortedSet<(Instant, i32)>,
     /// Sessions that may be evicted for any session worth more.
@@ -89,9 +105,10 @@ struct Cached {
 }
 
 impl SessionCache {
-    pub(crate) fn new(limits: Limits) -> Self {
+    pub(crate) fn new(limits: Limits, ids: ChaCha8Rng) -> Self {
         SessionCache {
             limits,
+            ids,
             sessions: SortedMap::new(),
             last_used: SortedSet::new(),
             evictable_by_all: SortedSet::new(),
@@ -105,11 +122,11 @@ impl SessionCache {
         let Demand { session_id: id, epoch, standing, topic_ids, asks, forgotten } = demand;
         if epoch == INITIAL_EPOCH || epoch == FINAL_EPOCH {
             self.remove(id);
-            let context = match epoch {
-                FINAL_EPOCH => Context::Sessionless,
-                _ => Context::Full { standing, topic_ids },
+            let session_use = match epoch {
+                FINAL_EPOCH => SessionUse::Sessionless,
+                _ => SessionUse::Full { standing, topic_ids },
             };
-            return Ok(Turn::without_session(context, asks));
+            return Ok(Turn::without_session(session_use, asks));
         }
         let cached = self.sessions.get_mut(&id).ok_or(ResponseError::FetchSessionIdNotFound)?;
         let session = &mut cached.session;
@@ -122,7 +139,7 @@ impl SessionCache {
         session.update(&asks, &forgotten);
         if session.len() == 0 {
             self.remove(id);
-            return Ok(Turn::without_session(Context::Sessionless, asks));
+            return Ok(Turn::without_session(SessionUse::Sessionless, asks));
         }
         session.epoch = next_epoch(epoch);
         let next_epoch = session.epoch;
@@ -133,27 +150,24 @@ impl SessionCache {
             self.remove(id);
             return Err(ResponseError::FetchSessionIdNotFound);
         }
-        Ok(Turn { context: Context::Incremental { id, next_epoch }, reads, idle })
+        Ok(Turn { session_use: SessionUse::Incremental { id, next_epoch }, reads, idle })
     }
 
-    /// Removes from the answers what the client knows already. Returns the head of the response. `draw` returns random
-    /// ids.
+    /// Removes from the answers what the client knows already. Returns the head of the response.
     pub(crate) fn finish(
         &mut self,
         now: Instant,
-        turn: &Turn,
+        turn: Turn,
         answers: &mut Vec<Answered>,
-        idle: IdlePartitions,
-        draw: impl FnMut() -> i32,
     ) -> FetchResponse {
         let head = FetchResponse::default();
-        match turn.context {
-            Context::Sessionless => head,
-            Context::Full { standing, topic_ids } => {
+        match turn.session_use {
+            SessionUse::Sessionless => head,
+            SessionUse::Full { standing, topic_ids } => {
                 let session = Session::new(now, standing, topic_ids, answers);
-                head.with_session_id(self.add(now, session, draw).unwrap_or(NO_SESSION))
+                head.with_session_id(self.add(now, session).unwrap_or(NO_SESSION))
             }
-            Context::Incremental { id, next_epoch } => {
+            SessionUse::Incremental { id, next_epoch } => {
                 let head = head.with_session_id(id);
                 // One that was evicted while the request waited: everything is told, and the next request
                 // learns of the end of the session.
@@ -162,7 +176,7 @@ impl SessionCache {
                     answers.clear();
                     return head.with_error_code(ResponseError::InvalidFetchSessionEpoch.code());
                 }
-                cached.session.mark_idle(idle);
+                cached.session.mark_idle(turn.idle);
                 cached.session.keep_news(answers);
                 head
             }
@@ -171,7 +185,7 @@ impl SessionCache {
 
     /// Returns an answer without partitions. A session goes on, and none begins (`getThrottledResponse`).
     pub(crate) fn postpone(&self, turn: &Turn) -> FetchResponse {
-        let Context::Incremental { id, next_epoch } = turn.context else {
+        let SessionUse::Incremental { id, next_epoch } = turn.session_use else {
             return FetchResponse::default();
         };
         let head = FetchResponse::default().with_session_id(id);
@@ -184,12 +198,7 @@ impl SessionCache {
     }
 
     /// Adds a session if there is room for it, or others can be evicted. Returns its id.
-    fn add(
-        &mut self,
-        now: Instant,
-        session: Session,
-        mut draw: impl FnMut() -> i32,
-    ) -> Option<i32> {
+    fn add(&mut self, now: Instant, session: Session) -> Option<i32> {
         let bytes = session.bytes();
         if self.limits.slots == 0 || bytes > self.limits.bytes {
             return None;
@@ -202,8 +211,8 @@ impl SessionCache {
             }
         }
         let id = loop {
-            let id = draw();
-            if id > NO_SESSION && !self.sessions.contains_key(&id) {
+            let id = self.ids.random_range(NO_SESSION + 1..i32::MAX);
+            if !self.sessions.contains_key(&id) {
                 break id;
             }
         };

@@ -3,7 +3,7 @@
 //! The broker remembers for each session which partitions the client wants, and what it knows of them. A request adds,
 //! changes and removes partitions, and the answer has only those with news. An epoch that counts the requests keeps
 //! both sides in step. `session` is one client's memory. `cache` has all sessions and evicts them. Both are pure.
-//! Handlers use `shared`.
+//! `fetch_read` reads the partitions that they name.
 //!
 //! A follower's session also remembers the partitions of which the follower knows everything (`IdlePartitions`). Requests skip
 //! them until they change.
@@ -14,6 +14,5 @@
 pub(crate) mod cache;
 pub(crate) mod fetch_read;
 pub(crate) mod session;
-pub(crate) mod shared;
 #[cfg(test)]
 mod tests;

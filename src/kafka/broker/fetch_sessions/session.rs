@@ -1,9 +1,12 @@
 //! One fetch session: the partitions a client wants, and what it knows of them.
 
 use indexmap::IndexMap;
-use retrial_log::AbortedTransaction;
 
-use crate::partition::{change_list::ChangeList, partition::Partition};
+use crate::partition::{
+    change_list::ChangeList,
+    partition::Partition,
+    read::{FetchParams, PartitionRead},
+};
 use crate::prelude::*;
 
 /// The epoch of a request that wants a new session.
@@ -26,19 +29,6 @@ pub enum TopicKey {
 pub struct PartitionKey {
     pub topic: TopicKey,
     pub partition: i32,
-}
-
-/// A client's request for a partition.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct FetchParams {
-    pub fetch_offset: i64,
-    pub max_bytes: i32,
-    /// -1 for a client that does not say.
-    pub current_leader_epoch: i32,
-    /// -1 for a client that does not say.
-    pub last_fetched_epoch: i32,
-    /// Where a follower's log starts; -1 for others.
-    pub log_start_offset: i64,
 }
 
 /// The partitions that a request names.
@@ -124,68 +114,14 @@ impl IdlePartitions {
 
 /// Returns the reads of a request without a session.
 pub(crate) fn reads_of(asks: RequestedPartitions) -> Vec<Read> {
-    let read = |(index, (key, ask)): (usize, _)| Read { index, rank: index as u64, key, ask };
-    asks.into_iter().enumerate().map(read).collect()
+    let asks = asks.into_iter().enumerate();
+    asks.map(|(index, (key, ask))| Read { index, rank: index as u64, key, ask }).collect()
 }
 
 /// The finding for a read.
 pub struct Answered {
     pub read: Read,
     pub found: PartitionRead,
-}
-
-/// The answer for a partition, and where its records lie.
-pub struct PartitionRead {
-    pub error: Option<ResponseError>,
-    /// -1 with an error.
-    pub high_watermark: Offset,
-    /// -1 with an error.
-    pub last_stable: Offset,
-    /// -1 with an error.
-    pub log_start: Offset,
-    /// The transactions whose records a `read_committed` reader must skip; `None` for other readers.
-    pub aborted: Option<Vec<AbortedTransaction>>,
-    pub redirect: Option<Redirect>,
-    /// The present leader, with an error that says that this broker is not it.
-    pub leader: Option<(BrokerId, LeaderEpoch)>,
-    pub records: Option<Slice>,
-    /// True if there are records that a throttled follower must come back for.
-    pub is_throttled: bool,
-}
-
-/// The answer for a partition without records.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Redirect {
-    /// The reader's last epoch ended here.
-    Diverging { epoch: LeaderEpoch, end: Offset },
-    /// A nearer replica (KIP-392).
-    ReadFrom(BrokerId),
-}
-
-impl PartitionRead {
-    pub(crate) fn failed(error: ResponseError) -> Self {
-        PartitionRead { error: Some(error), ..PartitionRead::nothing() }
-    }
-
-    /// An answer without anything, to fill in.
-    pub(crate) fn nothing() -> Self {
-        PartitionRead {
-            error: None,
-            high_watermark: Offset(-1),
-            last_stable: Offset(-1),
-            log_start: Offset(-1),
-            aborted: None,
-            redirect: None,
-            leader: None,
-            records: None,
-            is_throttled: false,
-        }
-    }
-
-    /// True if there is more to answer than records.
-    pub(crate) fn is_news(&self) -> bool {
-        self.error.is_some() || self.redirect.is_some()
-    }
 }
 
 /// A partition as the session remembers it.
@@ -222,14 +158,12 @@ impl Session {
         topic_ids: bool,
         answers: &[Answered],
     ) -> Self {
-        let known = |(index, Answered { read, found }): (usize, &Answered)| {
-            let rank = index as u64;
-            let ask = read.ask;
-            let high_watermark = found.high_watermark;
-            let log_start = found.log_start;
-            (read.key.clone(), Known { rank, ask, high_watermark, log_start })
-        };
-        let partitions: IndexMap<_, _> = answers.iter().enumerate().map(known).collect();
+        let mut partitions = IndexMap::with_capacity(answers.len());
+        for (rank, Answered { read, found }) in (0..).zip(answers) {
+            let PartitionRead { high_watermark, log_start, .. } = *found;
+            partitions
+                .insert(read.key.clone(), Known { rank, ask: read.ask, high_watermark, log_start });
+        }
         Session {
             topic_ids,
             created: now,
@@ -258,22 +192,20 @@ impl Session {
     }
 
     /// Returns the partitions to read for the next request, in any order, and those that were idle by the last one.
-    /// None is if the follower or the metadata is another.
+    /// If the follower or the metadata has changed, none is idle.
     pub(crate) fn reads(&mut self, standing: Standing) -> (Vec<Read>, IdlePartitions) {
         let is_same = std::mem::replace(&mut self.standing, standing) == standing;
-        let read = |(index, (key, known)): (usize, (&PartitionKey, &Known))| Read {
-            index,
-            rank: known.rank,
-            key: key.clone(),
-            ask: known.ask,
-        };
         let Some(mut idle) = self.idle.take().filter(|_| is_same) else {
-            let all = self.partitions.iter().enumerate().map(read).collect();
+            let all = (0..self.len()).map(|index| self.read(index)).collect();
             return (all, IdlePartitions::default());
         };
-        let entry = |index| (index, self.partitions.get_index(index).expect("it has this index"));
-        let reads = idle.begin().into_iter().map(entry).map(read).collect();
+        let reads = idle.begin().into_iter().map(|index| self.read(index)).collect();
         (reads, idle)
+    }
+
+    fn read(&self, index: usize) -> Read {
+        let (key, known) = self.partitions.get_index(index).expect("it has this index");
+        Read { index, rank: known.rank, key: key.clone(), ask: known.ask }
     }
 
     /// Remembers the partitions that the request left idle.

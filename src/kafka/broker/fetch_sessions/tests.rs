@@ -1,15 +1,17 @@
 //! Tests of what sessions remember, answer and refuse, and of which session is evicted.
 
 use proptest::prelude::*;
+use rand::SeedableRng;
 use retrial_env::{MemoryDisk, OpenMode};
 
 use crate::fetch_sessions::{
     cache::{Demand, Limits, SessionCache, Turn},
     session::{
-        Answered, FetchParams, IdlePartitions, IdleRead, PartitionKey, PartitionRead, Read,
-        RequestedPartitions, Standing, TopicKey,
+        Answered, IdlePartitions, IdleRead, PartitionKey, Read, RequestedPartitions, Standing,
+        TopicKey,
     },
 };
+use crate::partition::read::{FetchParams, PartitionRead};
 use crate::prelude::*;
 
 const EVICTION: Duration = Duration::from_secs(120);
@@ -17,7 +19,10 @@ const CLIENT: Standing = Standing { metadata: 1, follower: None };
 const FOLLOWER: Standing = Standing { metadata: 1, follower: Some((BrokerId(2), BrokerEpoch(7))) };
 
 fn cache(slots: usize) -> SessionCache {
-    SessionCache::new(Limits { slots, eviction: EVICTION, bytes: 1 << 20 })
+    SessionCache::new(
+        Limits { slots, eviction: EVICTION, bytes: 1 << 20 },
+        ChaCha8Rng::seed_from_u64(1),
+    )
 }
 
 fn at(seconds: u64) -> Instant {
@@ -104,16 +109,12 @@ fn open(reads: &[Read]) -> IdlePartitions {
 fn finish(
     cache: &mut SessionCache,
     now: Instant,
-    turn: &Turn,
+    mut turn: Turn,
     state: impl Fn(i32) -> PartitionAnswer,
 ) -> (FetchResponse, Vec<i32>) {
-    let mut answers = answers(turn, state);
-    // Ids that differ from one moment to the next.
-    let mut next = (now.as_nanos() / 1_000_000_000) as i32;
-    let head = cache.finish(now, turn, &mut answers, open(&turn.reads), || {
-        next += 1;
-        next
-    });
+    let mut answers = answers(&turn, state);
+    turn.idle = open(&turn.reads);
+    let head = cache.finish(now, turn, &mut answers);
     (head, answers.iter().map(|answer| answer.read.key.partition).collect())
 }
 
@@ -126,7 +127,7 @@ fn fetch(
 ) -> (i32, Vec<i32>, Vec<i32>) {
     let turn = cache.begin(now, demand).unwrap();
     let read = partitions(&in_order(&turn));
-    let (head, answered) = finish(cache, now, &turn, state);
+    let (head, answered) = finish(cache, now, turn, state);
     assert_eq!(head.error_code, 0);
     (head.session_id, read, answered)
 }
@@ -190,11 +191,11 @@ fn partitions_are_added_changed_and_forgotten() {
     let turn = cache.begin(at(0), demand(id, 1, &[(2, 7), (1, 9)], &[0])).unwrap();
     assert_eq!(asked(&turn), asks(&[(1, 9), (2, 7)]));
     // The new one is news although nothing happened to it.
-    assert_eq!(finish(&mut cache, at(0), &turn, |_| QUIET).1, [2]);
+    assert_eq!(finish(&mut cache, at(0), turn, |_| QUIET).1, [2]);
     // A session without partitions ends; what the request names is read all the same.
     let turn = cache.begin(at(0), demand(id, 2, &[(3, 0)], &[1, 2, 3])).unwrap();
     assert_eq!(asked(&turn), asks(&[(3, 0)]));
-    assert_eq!(finish(&mut cache, at(0), &turn, |_| QUIET).0.session_id, 0);
+    assert_eq!(finish(&mut cache, at(0), turn, |_| QUIET).0.session_id, 0);
     assert_eq!(cache.counted(), (0, 0));
 }
 
@@ -221,7 +222,7 @@ fn a_request_overtaken_by_another_of_its_session_answers_nothing() {
     let waiting = cache.begin(at(0), demand(id, 1, &[], &[])).unwrap();
     fetch(&mut cache, at(0), demand(id, 2, &[], &[]), |_| QUIET);
     let (head, answered) =
-        finish(&mut cache, at(0), &waiting, |_| PartitionAnswer { records: true, ..QUIET });
+        finish(&mut cache, at(0), waiting, |_| PartitionAnswer { records: true, ..QUIET });
     let code = ResponseError::InvalidFetchSessionEpoch.code();
     assert_eq!((head.error_code, head.session_id, answered), (code, id, vec![]));
 }
@@ -273,12 +274,12 @@ fn an_established_session_in_use_is_evicted_only_for_a_larger_one() {
 #[test]
 fn sessions_are_bounded_in_bytes() {
     let limits = Limits { slots: 1000, eviction: EVICTION, bytes: 10_000 };
-    let mut cache = SessionCache::new(limits);
+    let mut cache = SessionCache::new(limits, ChaCha8Rng::seed_from_u64(1));
     let made = (0..1000).filter(|_| create(&mut cache, at(0), false, 10) != 0).count();
     assert!((1..100).contains(&made), "{made}");
     assert!(cache.counted().1 <= 10_000);
     // One that outgrows the cache ends.
-    let mut cache = SessionCache::new(limits);
+    let mut cache = SessionCache::new(limits, ChaCha8Rng::seed_from_u64(1));
     let id = create(&mut cache, at(0), false, 1);
     let many: Vec<_> = (0..1000).map(|partition| (partition, 0)).collect();
     let ended = Some(ResponseError::FetchSessionIdNotFound);
@@ -322,9 +323,10 @@ proptest! {
             wanted.extend(added.iter().map(|(partition, _)| *partition));
             wanted.retain(|partition| !forgotten.contains(partition));
             told.retain(|partition, _| wanted.contains(partition));
-            let turn = cache.begin(at(0), demand(id, epoch, &added, &forgotten)).unwrap();
+            let mut turn = cache.begin(at(0), demand(id, epoch, &added, &forgotten)).unwrap();
             let mut answers = answers(&turn, state);
-            let head = cache.finish(at(0), &turn, &mut answers, open(&turn.reads), || 7);
+            turn.idle = open(&turn.reads);
+let head = cache.finish(at(0), turn, &mut answers);
             for Answered { read, found } in answers {
                 let state = (found.high_watermark.0, found.log_start.0, found.error);
                 told.insert(read.key.partition, state);
@@ -359,7 +361,7 @@ fn an_idle_partition_is_read_again_when_it_or_its_request_changes() {
         let demand = Demand { standing, ..demand(id, epoch, asked, forgotten) };
         let mut turn = cache.begin(at(0), demand).unwrap();
         let reads = in_order(&turn);
-        let mut idle = std::mem::take(&mut turn.idle);
+        let idle = &mut turn.idle;
         for read in &reads {
             match read.key.partition {
                 0 | 1 => {
@@ -368,7 +370,7 @@ fn an_idle_partition_is_read_again_when_it_or_its_request_changes() {
                 _ => idle.leave_open(read.index),
             }
         }
-        cache.finish(at(0), &turn, &mut Vec::new(), idle, || 7);
+        cache.finish(at(0), turn, &mut Vec::new());
         partitions(&reads)
     };
     assert_eq!(read(FOLLOWER, &[], &[]), [0, 1, 2]);

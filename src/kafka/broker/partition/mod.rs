@@ -8,6 +8,7 @@ pub(crate) mod log_view;
 #[expect(clippy::module_inception, reason = "the room is named for its one type")]
 pub(crate) mod partition;
 pub(crate) mod partitions;
+pub(crate) mod read;
 pub(crate) mod replica_effects;
 pub(crate) mod shared;
 pub(crate) mod wait;

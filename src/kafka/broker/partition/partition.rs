@@ -184,16 +184,6 @@ impl Partition {
         self.shared.replica_context(log)
     }
 
-    /// Returns a number that changes with the log end, the high watermark and the role.
-    pub fn changes_for_followers(&self) -> u64 {
-        self.followers.wakes() + self.waiters.wakes()
-    }
-
-    /// Returns a number that changes with everything that a client's fetch could show.
-    pub fn changes_for_clients(&self) -> u64 {
-        self.waiters.wakes()
-    }
-
     pub fn is_retired(&self) -> bool {
         self.retired.load(Ordering::Relaxed)
     }

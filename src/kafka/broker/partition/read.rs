@@ -1,0 +1,358 @@
+//! Reads one partition for a client or a follower: the replica says how far, and the log finds the records.
+
+use retrial_log::AbortedTransaction;
+use retrial_protocol::batch::HEADER_LEN;
+use retrial_replica::{FetchOutcome, ReadPosition, Visibility};
+
+use crate::prelude::*;
+use crate::{
+    partition::{
+        change_list::ChangeList,
+        error_codes,
+        log_view::ReplicaLog,
+        partition::{Partition, PartitionState},
+        replica_effects::DeferredActions,
+        shared::Shared,
+    },
+    quotas::replication::Side,
+    runtime::waiters::Waiters,
+};
+
+/// The sender of a fetch.
+pub(crate) enum Reader {
+    Follower {
+        id: BrokerId,
+        epoch: BrokerEpoch,
+    },
+    Client {
+        from: ReadFrom,
+        /// Empty if the client does not say, or the broker shall not choose a near replica.
+        rack: String,
+        isolation: IsolationLevel,
+    },
+}
+
+/// A client's request for a partition.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct FetchParams {
+    pub fetch_offset: i64,
+    pub max_bytes: i32,
+    /// -1 for a client that does not say.
+    pub current_leader_epoch: i32,
+    /// -1 for a client that does not say.
+    pub last_fetched_epoch: i32,
+    /// Where a follower's log starts; -1 for others.
+    pub log_start_offset: i64,
+}
+
+impl FetchParams {
+    /// Returns the request as the leader's replica takes it.
+    pub(crate) fn of_follower(
+        &self,
+        follower: BrokerId,
+        broker_epoch: BrokerEpoch,
+    ) -> FollowerFetch {
+        FollowerFetch {
+            follower,
+            broker_epoch,
+            current_leader_epoch: known_epoch(self.current_leader_epoch),
+            fetch_offset: Offset(self.fetch_offset),
+            last_fetched_epoch: known_epoch(self.last_fetched_epoch),
+            log_start: Offset(self.log_start_offset),
+        }
+    }
+}
+
+/// The replica learns of a follower's fetch at the first look only.
+#[derive(Clone, Copy)]
+pub(crate) enum Look<'a> {
+    /// For the session with these changes.
+    First(&'a Arc<ChangeList>),
+    Again,
+}
+
+/// The answer for a partition, and where its records lie.
+pub struct PartitionRead {
+    pub error: Option<ResponseError>,
+    /// -1 with an error.
+    pub high_watermark: Offset,
+    /// -1 with an error.
+    pub last_stable: Offset,
+    /// -1 with an error.
+    pub log_start: Offset,
+    /// The transactions whose records a `read_committed` reader must skip; `None` for other readers.
+    pub aborted: Option<Vec<AbortedTransaction>>,
+    pub redirect: Option<Redirect>,
+    /// The present leader, with an error that says that this broker is not it.
+    pub leader: Option<(BrokerId, LeaderEpoch)>,
+    pub records: Option<Slice>,
+    /// True if there are records that a throttled follower must come back for.
+    pub is_throttled: bool,
+}
+
+/// Where a reader must go instead of getting records.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Redirect {
+    /// The reader's last epoch ended here.
+    Diverging { epoch: LeaderEpoch, end: Offset },
+    /// A nearer replica (KIP-392).
+    ReadFrom(BrokerId),
+}
+
+impl PartitionRead {
+    pub(crate) fn failed(error: ResponseError) -> Self {
+        PartitionRead { error: Some(error), ..PartitionRead::nothing() }
+    }
+
+    /// An answer without anything, to fill in.
+    pub(crate) fn nothing() -> Self {
+        PartitionRead {
+            error: None,
+            high_watermark: Offset(-1),
+            last_stable: Offset(-1),
+            log_start: Offset(-1),
+            aborted: None,
+            redirect: None,
+            leader: None,
+            records: None,
+            is_throttled: false,
+        }
+    }
+
+    /// True if there is more to answer than records.
+    pub(crate) fn is_news(&self) -> bool {
+        self.error.is_some() || self.redirect.is_some()
+    }
+}
+
+impl Partition {
+    /// Finds the records that the reader may see, up to `limit` bytes. They stay in their file.
+    pub(crate) fn read(
+        &self,
+        reader: &Reader,
+        ask: &FetchParams,
+        limit: usize,
+        min_one: MinOneMessage,
+        look: Look<'_>,
+    ) -> Result<PartitionRead, ResponseError> {
+        let limit = limit.min(usize::try_from(ask.max_bytes).unwrap_or_default());
+        let reading = Reading { partition: self, ask, limit, min_one };
+        let mut state = self.lock();
+        // The topic was deleted while the request waited.
+        if self.is_retired() {
+            return Err(ResponseError::UnknownTopicOrPartition);
+        }
+        match reader {
+            Reader::Follower { id, epoch } => {
+                let found = reading.for_follower(&mut state, &ask.of_follower(*id, *epoch), look);
+                drop(state);
+                self.act(found)
+            }
+            Reader::Client { from, rack, isolation } => {
+                if !rack.is_empty() {
+                    state.note_idle_followers(self);
+                }
+                reading.for_client(&state, *from, rack, *isolation)
+            }
+        }
+    }
+
+    /// Returns a number that changes with everything that a fetch of this reader could show.
+    pub(crate) fn changes_for(&self, reader: &Reader) -> u64 {
+        match reader {
+            Reader::Follower { .. } => self.followers.wakes() + self.waiters.wakes(),
+            Reader::Client { .. } => self.waiters.wakes(),
+        }
+    }
+
+    /// Returns the requests among which a fetch of this reader waits.
+    pub(crate) fn waiters_for(&self, reader: &Reader) -> &Waiters {
+        match reader {
+            Reader::Follower { .. } => &self.followers,
+            Reader::Client { .. } => &self.waiters,
+        }
+    }
+}
+
+/// Returns the part of a log that clients with this `isolation.level` see.
+pub(crate) fn visibility(isolation: IsolationLevel, log: &Log) -> Visibility {
+    match isolation {
+        IsolationLevel::ReadUncommitted => Visibility::HighWatermark,
+        IsolationLevel::ReadCommitted => Visibility::LastStable(log.last_stable_offset()),
+    }
+}
+
+/// Reads an epoch of a request; -1 means none.
+pub(crate) fn known_epoch(epoch: i32) -> Option<LeaderEpoch> {
+    (epoch >= 0).then_some(LeaderEpoch(epoch))
+}
+
+/// One look at one partition.
+struct Reading<'a> {
+    partition: &'a Partition,
+    ask: &'a FetchParams,
+    limit: usize,
+    min_one: MinOneMessage,
+}
+
+impl Reading<'_> {
+    /// Looks for the records before the replica learns of the fetch, because that may raise the high watermark.
+    fn for_follower(
+        &self,
+        state: &mut PartitionState,
+        fetch: &FollowerFetch,
+        look: Look<'_>,
+    ) -> (Result<PartitionRead, ResponseError>, DeferredActions) {
+        let located = self.locate(state, Offset(self.ask.fetch_offset), state.log.end_offset());
+        let (judged, deferred) = match look {
+            Look::First(changes) => {
+                let driven = state.drive(self.partition, &[], |replica, context, effects| {
+                    replica.handle_fetch(context, fetch, effects)
+                });
+                state.end_idleness(fetch.follower, changes);
+                driven
+            }
+            Look::Again => {
+                let judged = state.replica.check_fetch(&ReplicaLog(&state.log), fetch);
+                (judged, DeferredActions::default())
+            }
+        };
+        let found = judged.and_then(|answer| {
+            let (redirect, mut records) = match answer.outcome {
+                FetchOutcome::Records => (None, located?),
+                FetchOutcome::Diverging { epoch, end } => {
+                    (Some(Redirect::Diverging { epoch, end }), None)
+                }
+            };
+            let is_throttled = records.is_some() && self.is_throttled(state, fetch.follower);
+            if is_throttled {
+                records = None;
+            }
+            Ok(PartitionRead {
+                high_watermark: answer.high_watermark,
+                last_stable: state.log.last_stable_offset().min(answer.high_watermark),
+                log_start: answer.log_start,
+                redirect,
+                records,
+                is_throttled,
+                ..PartitionRead::nothing()
+            })
+        });
+        (found, deferred)
+    }
+
+    /// True if the follower gets no records now. One in sync always does, or it would leave the ISR
+    /// (`ReplicaManager.shouldLeaderThrottle`).
+    fn is_throttled(&self, state: &PartitionState, follower: BrokerId) -> bool {
+        let Shared { context, quotas, .. } = &*self.partition.shared;
+        quotas.holds_back(Side::Leader, context.now(), &self.partition.id)
+            && !state.replica.leader().is_some_and(|it| it.isr().contains(&follower))
+    }
+
+    fn for_client(
+        &self,
+        state: &PartitionState,
+        from: ReadFrom,
+        rack: &str,
+        isolation: IsolationLevel,
+    ) -> Result<PartitionRead, ResponseError> {
+        let log = &state.log;
+        let position = state.replica.check_read(
+            &ReplicaLog(log),
+            from,
+            known_epoch(self.ask.current_leader_epoch),
+            Offset(self.ask.fetch_offset),
+            known_epoch(self.ask.last_fetched_epoch),
+            visibility(isolation, log),
+        )?;
+        let mut redirect = None;
+        let mut records = None;
+        let mut aborted = Vec::new();
+        match position {
+            ReadPosition::Diverging { epoch, end } => {
+                redirect = Some(Redirect::Diverging { epoch, end });
+            }
+            ReadPosition::UpTo(upto) => match self.nearer_replica(state, rack) {
+                Some(nearer) => redirect = Some(Redirect::ReadFrom(nearer)),
+                None => {
+                    let from = log.skip_empty_batches(Offset(self.ask.fetch_offset), upto);
+                    let from = from.map_err(|error| error_codes::of_read(&error))?;
+                    records = self.locate(state, from, upto)?;
+                    if let Some(records) =
+                        records.as_ref().filter(|_| isolation == IsolationLevel::ReadCommitted)
+                    {
+                        aborted = aborted_in(log, from, upto, records)?;
+                    }
+                }
+            },
+        }
+        Ok(PartitionRead {
+            high_watermark: log.high_watermark(),
+            last_stable: log.last_stable_offset(),
+            log_start: log.start_offset(),
+            aborted: (isolation == IsolationLevel::ReadCommitted).then_some(aborted),
+            redirect,
+            records,
+            ..PartitionRead::nothing()
+        })
+    }
+
+    fn nearer_replica(&self, state: &PartitionState, rack: &str) -> Option<BrokerId> {
+        let asked = Offset(self.ask.fetch_offset);
+        let log = ReplicaLog(&state.log);
+        state.replica.leader()?.preferred_read_replica(
+            self.partition.replica_context(&log),
+            rack,
+            asked,
+        )
+    }
+
+    /// Finds the records from `from` on and before `upto`. Between `upto` and the log end there is nothing to show yet,
+    /// which is no error.
+    fn locate(
+        &self,
+        state: &PartitionState,
+        from: Offset,
+        upto: Offset,
+    ) -> Result<Option<Slice>, ResponseError> {
+        if from >= upto && from <= state.log.end_offset() {
+            return Ok(None);
+        }
+        let located = state.log.locate(from, self.limit, upto, self.min_one);
+        located.map_err(|error| error_codes::of_read(&error))
+    }
+}
+
+/// Returns the aborted transactions that have records in the slice, and perhaps some that begin soon after it.
+fn aborted_in(
+    log: &Log,
+    from: Offset,
+    upto: Offset,
+    records: &Slice,
+) -> Result<Vec<AbortedTransaction>, ResponseError> {
+    let aborted = log.aborted_transactions(from, upto);
+    let mut aborted = aborted.map_err(|_| ResponseError::KafkaStorageError)?;
+    if !aborted.is_empty() {
+        let end = end_of(records).map_err(|_| ResponseError::KafkaStorageError)?;
+        reached!(
+            !aborted.is_sorted_by_key(|it| it.first_offset >= end),
+            "fetch: ends between the starts of two nested aborted transactions"
+        );
+        aborted.retain(|transaction| transaction.first_offset < end);
+    }
+    Ok(aborted)
+}
+
+/// Reads the headers of the slice's batches. Returns the offset behind the last one, which may be incomplete.
+fn end_of(records: &Slice) -> io::Result<Offset> {
+    let mut header = [0; HEADER_LEN];
+    let mut position = 0;
+    let mut end = Offset(i64::MAX);
+    while position + HEADER_LEN <= records.len() {
+        records.read_at(position, &mut header)?;
+        let Ok(header) = BatchHeader::parse(&header) else { return Ok(Offset(i64::MAX)) };
+        end = header.next_offset();
+        position += header.size();
+    }
+    Ok(end)
+}
