@@ -1,28 +1,23 @@
 //! A disk in memory without faults or delays, whose files a test may damage.
 
-use std::sync::{Arc, Mutex, PoisonError};
-use std::{collections::BTreeMap, io};
+use std::{collections::BTreeMap, io, sync::Arc};
 
-use crate::{BoxFuture, Disk, File, OpenMode, Space};
+use crate::{BoxFuture, Disk, File, Lock, OpenMode, Space};
 
-type Bytes = Arc<Mutex<Vec<u8>>>;
+type Bytes = Arc<Lock<Vec<u8>>>;
 
 /// A disk's files by path, and the paths of its directories.
 #[derive(Clone, Default)]
-#[allow(missing_docs)]
 pub struct MemoryDisk {
-    files: Arc<Mutex<BTreeMap<String, Bytes>>>,
-    directories: Arc<Mutex<Vec<String>>>,
-    pub fail_writes: Arc<Mutex<bool>>,
+    files: Arc<Lock<BTreeMap<String, Bytes>>>,
+    directories: Arc<Lock<Vec<String>>>,
+    /// True while each write fails.
+    pub fail_writes: Arc<Lock<bool>>,
 }
 
 struct MemoryFile {
     bytes: Bytes,
-    fail: Arc<Mutex<bool>>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    fail: Arc<Lock<bool>>,
 }
 
 fn missing() -> io::Error {
@@ -32,31 +27,31 @@ fn missing() -> io::Error {
 impl MemoryDisk {
     /// Changes a file without the log's knowledge.
     pub fn edit(&self, path: &str, change: impl FnOnce(&mut Vec<u8>)) {
-        let file = lock(&self.files).get(path).cloned().expect("the file is there");
-        change(&mut lock(&file));
+        let file = self.files.lock().get(path).cloned().expect("the file is there");
+        change(&mut file.lock());
     }
 
     /// Returns the whole content of a file.
     pub fn bytes(&self, path: &str) -> Vec<u8> {
-        let file = lock(&self.files).get(path).cloned().expect("the file is there");
-        lock(&file).clone()
+        let file = self.files.lock().get(path).cloned().expect("the file is there");
+        file.lock().clone()
     }
 
     /// Returns another disk with the same content.
     pub fn copy(&self) -> MemoryDisk {
         let copy = MemoryDisk::default();
-        for (path, bytes) in lock(&self.files).iter() {
-            let bytes = Arc::new(Mutex::new(lock(bytes).clone()));
-            lock(&copy.files).insert(path.clone(), bytes);
+        for (path, bytes) in self.files.lock().iter() {
+            let bytes = Arc::new(Lock::new(bytes.lock().clone()));
+            copy.files.lock().insert(path.clone(), bytes);
         }
-        *lock(&copy.directories) = lock(&self.directories).clone();
+        *copy.directories.lock() = self.directories.lock().clone();
         copy
     }
 }
 
 impl File for MemoryFile {
     fn read_at(&self, position: u64, buf: &mut [u8]) -> io::Result<usize> {
-        let bytes = lock(&self.bytes);
+        let bytes = self.bytes.lock();
         let rest = bytes.get(position as usize..).unwrap_or_default();
         let count = rest.len().min(buf.len());
         buf[..count].copy_from_slice(&rest[..count]);
@@ -64,10 +59,10 @@ impl File for MemoryFile {
     }
 
     fn write_at(&self, position: u64, data: &[u8]) -> io::Result<()> {
-        if *lock(&self.fail) {
+        if *self.fail.lock() {
             return Err(io::ErrorKind::StorageFull.into());
         }
-        let mut bytes = lock(&self.bytes);
+        let mut bytes = self.bytes.lock();
         let end = position as usize + data.len();
         let len = bytes.len().max(end);
         bytes.resize(len, 0);
@@ -76,11 +71,11 @@ impl File for MemoryFile {
     }
 
     fn len(&self) -> u64 {
-        lock(&self.bytes).len() as u64
+        self.bytes.lock().len() as u64
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        lock(&self.bytes).resize(len as usize, 0);
+        self.bytes.lock().resize(len as usize, 0);
         Ok(())
     }
 
@@ -99,39 +94,39 @@ impl Disk for MemoryDisk {
     }
 
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<Arc<dyn File>> {
-        let mut files = lock(&self.files);
+        let mut files = self.files.lock();
         let create = matches!(mode, OpenMode::Create | OpenMode::Truncate);
         if !create && !files.contains_key(path) {
             return Err(missing());
         }
         let bytes = files.entry(path.into()).or_default().clone();
         if mode == OpenMode::Truncate {
-            lock(&bytes).clear();
+            bytes.lock().clear();
         }
         Ok(Arc::new(MemoryFile { bytes, fail: self.fail_writes.clone() }))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        let mut files = lock(&self.files);
+        let mut files = self.files.lock();
         let bytes = files.remove(from).ok_or_else(missing)?;
         files.insert(to.into(), bytes);
         Ok(())
     }
 
     fn remove(&self, path: &str) -> io::Result<()> {
-        lock(&self.files).remove(path).map(drop).ok_or_else(missing)
+        self.files.lock().remove(path).map(drop).ok_or_else(missing)
     }
 
     fn create_dir(&self, path: &str) -> io::Result<()> {
-        lock(&self.directories).push(path.into());
+        self.directories.lock().push(path.into());
         Ok(())
     }
 
     fn list(&self, path: &str) -> io::Result<Vec<String>> {
-        if !lock(&self.directories).iter().any(|known| known == path) {
+        if !self.directories.lock().iter().any(|known| known == path) {
             return Err(missing());
         }
-        let files = lock(&self.files);
+        let files = self.files.lock();
         let inside = files.keys().filter_map(|name| name.strip_prefix(path)?.strip_prefix('/'));
         Ok(inside.map(String::from).collect())
     }

@@ -6,14 +6,14 @@
 //! A closed file may have writes that are not synced. `fdatasync` of a descriptor that was opened later syncs them too,
 //! and reports a failed write that no descriptor has reported before (`errseq_t` in Linux).
 
-use retrial_env::Lock;
 use std::collections::{BTreeMap, VecDeque};
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, MutexGuard};
 
+use retrial_env::Lock;
 use rustix::io::Errno;
 
 pub(super) struct OpenFiles {
@@ -46,13 +46,9 @@ pub(super) struct HeldFile {
     held: Arc<Held>,
 }
 
-fn lock<T>(mutex: &Lock<T>) -> MutexGuard<'_, T> {
-    mutex.lock()
-}
-
 impl Held {
     fn descriptor(&self) -> Option<Arc<fs::File>> {
-        lock(&self.descriptor).clone()
+        self.descriptor.lock().clone()
     }
 
     fn options(&self) -> fs::OpenOptions {
@@ -74,7 +70,7 @@ impl OpenFiles {
         options: &fs::OpenOptions,
         is_writable: bool,
     ) -> io::Result<HeldFile> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let file = state.open(&self.root.join(path), options, self.limit)?;
         if file.metadata()?.is_dir() {
             return Err(ErrorKind::IsADirectory.into());
@@ -92,18 +88,18 @@ impl OpenFiles {
 
     /// Opens a directory for a moment.
     pub(crate) fn open_dir(&self, path: &Path) -> io::Result<fs::File> {
-        lock(&self.state).open(path, fs::OpenOptions::new().read(true), self.limit)
+        self.state.lock().open(path, fs::OpenOptions::new().read(true), self.limit)
     }
 
     /// Renames a file or directory. The files that are held follow.
     pub(crate) fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.detach(self, to)?;
         fs::rename(self.root.join(from), self.root.join(to))?;
         for path in state.paths(from) {
             let files = state.held.remove(&path).unwrap_or_default();
             let path = format!("{to}{}", &path[from.len()..]);
-            files.iter().for_each(|held| *lock(&held.path) = Some(path.clone()));
+            files.iter().for_each(|held| *held.path.lock() = Some(path.clone()));
             state.held.insert(path, files);
         }
         Ok(())
@@ -115,7 +111,7 @@ impl OpenFiles {
         path: &str,
         remove: impl FnOnce(&Path) -> io::Result<()>,
     ) -> io::Result<()> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.detach(self, path)?;
         remove(&self.root.join(path))
     }
@@ -147,7 +143,7 @@ impl FileTable {
             if held.is_used.swap(false, Ordering::Relaxed) {
                 self.open.push_back(held);
             } else {
-                lock(&held.descriptor).take();
+                held.descriptor.lock().take();
                 return true;
             }
         }
@@ -159,9 +155,9 @@ impl FileTable {
         if let Some(file) = held.descriptor() {
             return Ok(file);
         }
-        let path = lock(&held.path).clone().ok_or(ErrorKind::NotFound)?;
+        let path = held.path.lock().clone().ok_or(ErrorKind::NotFound)?;
         let file = Arc::new(self.open(&files.root.join(path), &held.options(), files.limit)?);
-        *lock(&held.descriptor) = Some(Arc::clone(&file));
+        *held.descriptor.lock() = Some(Arc::clone(&file));
         self.open.push_back(Arc::clone(held));
         Ok(file)
     }
@@ -180,7 +176,7 @@ impl FileTable {
             for held in self.held.get(&path).cloned().unwrap_or_default() {
                 self.reopen(files, &held)?;
                 self.open.retain(|open| !Arc::ptr_eq(open, &held));
-                *lock(&held.path) = None;
+                *held.path.lock() = None;
             }
             self.held.remove(&path);
         }
@@ -198,7 +194,7 @@ impl HeldFile {
         self.held.is_used.store(true, Ordering::Relaxed);
         match self.held.descriptor() {
             Some(file) => Ok(file),
-            None => lock(&self.files.state).reopen(&self.files, &self.held),
+            None => self.files.state.lock().reopen(&self.files, &self.held),
         }
     }
 
@@ -208,8 +204,8 @@ impl HeldFile {
             return Ok(file.metadata()?.len());
         }
         // Nothing is renamed or removed meanwhile.
-        let _state = lock(&self.files.state);
-        let path = lock(&self.held.path).clone();
+        let _state = self.files.state.lock();
+        let path = self.held.path.lock().clone();
         let metadata = match path {
             Some(path) => fs::metadata(self.files.root.join(path)),
             None => self.held.descriptor().ok_or(ErrorKind::NotFound)?.metadata(),
@@ -220,9 +216,9 @@ impl HeldFile {
 
 impl Drop for HeldFile {
     fn drop(&mut self) {
-        let mut state = lock(&self.files.state);
+        let mut state = self.files.state.lock();
         state.open.retain(|open| !Arc::ptr_eq(open, &self.held));
-        if let Some(path) = &*lock(&self.held.path)
+        if let Some(path) = &*self.held.path.lock()
             && let Some(files) = state.held.get_mut(path)
         {
             files.retain(|held| !Arc::ptr_eq(held, &self.held));

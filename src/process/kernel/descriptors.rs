@@ -3,7 +3,7 @@
 use retrial_env::Lock;
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, MutexGuard},
+    sync::Arc,
 };
 
 use retrial_trap::Call;
@@ -84,17 +84,13 @@ pub(crate) struct End {
     pub is_socket: bool,
 }
 
-pub(crate) fn lock(queue: &Lock<Queue>) -> MutexGuard<'_, Queue> {
-    queue.lock()
-}
-
 impl Drop for End {
     fn drop(&mut self) {
         if let Some(incoming) = &self.incoming {
-            lock(incoming).is_abandoned = true;
+            incoming.lock().is_abandoned = true;
         }
         if let Some(outgoing) = &self.outgoing {
-            lock(outgoing).is_finished = true;
+            outgoing.lock().is_finished = true;
         }
     }
 }

@@ -5,7 +5,7 @@ use std::task::Context;
 use retrial_trap::Call;
 
 use crate::{
-    descriptors::{End, Object, ObjectId, PIPE_BYTES, lock},
+    descriptors::{End, Object, ObjectId, PIPE_BYTES},
     errno::Errno,
     kernel::{Kernel, On, Reply, Wait},
 };
@@ -310,7 +310,7 @@ impl Kernel {
 fn of_end(end: &End) -> Readiness {
     let mut ready = Readiness::default();
     if let Some(incoming) = &end.incoming {
-        let incoming = lock(incoming);
+        let incoming = incoming.lock();
         if !incoming.bytes.is_empty() || incoming.is_finished && end.is_socket {
             ready.events |= IN;
         }
@@ -320,7 +320,7 @@ fn of_end(end: &End) -> Readiness {
         ready.edge += incoming.arrivals;
     }
     if let Some(outgoing) = &end.outgoing {
-        let outgoing = lock(outgoing);
+        let outgoing = outgoing.lock();
         if outgoing.is_abandoned && !end.is_socket {
             ready.events |= ERROR;
         }

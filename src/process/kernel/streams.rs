@@ -6,7 +6,7 @@ use std::{sync::Arc, task::Context};
 use retrial_trap::Call;
 
 use crate::{
-    descriptors::{Counter, End, Object, ObjectId, PIPE_BYTES, Queue, Text, Timer, lock},
+    descriptors::{Counter, End, Object, ObjectId, PIPE_BYTES, Queue, Text, Timer},
     errno::Errno,
     files,
     kernel::{Kernel, On, Reply, Wait},
@@ -86,7 +86,7 @@ impl Kernel {
             }
             Object::End(end) => {
                 let incoming = end.incoming.as_ref().ok_or(Errno(libc::EBADF))?;
-                take_from(&mut lock(incoming), limit, peeks)
+                take_from(&mut incoming.lock(), limit, peeks)
             }
             Object::Counter(counter) => match counter.value {
                 _ if limit < 8 => return Err(Errno(libc::EINVAL)),
@@ -160,7 +160,7 @@ impl Kernel {
             }
             Object::End(end) => {
                 let outgoing = end.outgoing.as_ref().ok_or(Errno(libc::EBADF))?;
-                put_into(&mut lock(outgoing), bytes)?
+                put_into(&mut outgoing.lock(), bytes)?
             }
             Object::Counter(counter) => {
                 let number = bytes.first_chunk().ok_or(Errno(libc::EINVAL))?;
@@ -253,7 +253,7 @@ impl Kernel {
         let waker = self.waker();
         match &mut self.opened(id).object {
             Object::Text(text) => text.content.len() - text.position,
-            Object::End(End { incoming: Some(incoming), .. }) => lock(incoming).bytes.len(),
+            Object::End(End { incoming: Some(incoming), .. }) => incoming.lock().bytes.len(),
             Object::Tcp(tcp) => tcp.readable(&mut Context::from_waker(&waker)),
             Object::Udp(udp) => udp.readable(),
             _ => 0,

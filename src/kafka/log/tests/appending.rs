@@ -234,10 +234,10 @@ fn segments_roll_when_an_index_is_full() {
 fn a_failed_write_poisons_the_log() {
     let mut log = Fixture::new();
     log.append(&batch(&[b"x"])).unwrap();
-    *log.disk.fail_writes.lock().unwrap() = true;
+    *log.disk.fail_writes.lock() = true;
     let failed = log.append(&batch(&[b"y"])).unwrap_err();
     assert!(matches!(failed, AppendError::Log(LogError::Io { .. })));
-    *log.disk.fail_writes.lock().unwrap() = false;
+    *log.disk.fail_writes.lock() = false;
     let refused = log.append(&batch(&[b"y"])).unwrap_err();
     assert!(matches!(refused, AppendError::Log(LogError::Poisoned { .. })));
     assert!(log.read(Offset(0), 1, Offset(1), MinOneMessage::Yes).is_err());
