@@ -24,6 +24,11 @@ impl Backoff {
         Backoff { initial: initial.min(max), max }
     }
 
+    /// Returns the policy for a client's requests.
+    pub(crate) fn of_retries(config: &CommonClientConfig) -> Self {
+        Backoff::new(config.retry_backoff, config.retry_backoff_max)
+    }
+
     /// Returns the wait after `failures` failed attempts; 0 gives the initial delay. A constant delay has no jitter, so
     /// `retry.backoff.ms = 0` retries at once.
     pub(crate) fn delay(&self, failures: u32, rng: &mut ChaCha8Rng) -> Duration {

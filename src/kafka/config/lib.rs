@@ -26,9 +26,10 @@ pub use synonyms::{
 };
 pub use table::{Kind, Row, Side, Support, find, rows};
 pub use views::{
-    Acks, AssignorKind, BrokerConfig, CleanupPolicy, ConsumerConfig, GroupProtocol, InFlightLimit,
-    IsolationLevel, MetadataLogConfig, OffsetFencing, OffsetReset, ProducerConfig, ProducerPolicy,
-    RenumberedBatches, SMALLEST_SEGMENT, TopicConfig, TransactionConfig, TransactionProtocol,
+    Acks, AssignorKind, BrokerConfig, CleanupPolicy, CommonClientConfig, ConsumerConfig,
+    GroupProtocol, InFlightLimit, IsolationLevel, MetadataLogConfig, OffsetFencing, OffsetReset,
+    ProducerConfig, ProducerPolicy, RenumberedBatches, SMALLEST_SEGMENT, TopicConfig,
+    TransactionConfig, TransactionProtocol,
 };
 pub use views::{
     ConsumerGroupSettings, ConsumerPolicy, LateStoredOffsets, MigrationPolicy, OwnedPartitions,

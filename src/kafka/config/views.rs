@@ -3,6 +3,7 @@
 //! Each view is built once from [`Settings`]. It also checks settings against each other, as Kafka's constructors do.
 
 mod broker;
+mod common_client;
 mod consumer;
 mod consumer_groups;
 mod consumer_policy;
@@ -14,6 +15,7 @@ mod topic;
 mod transaction;
 
 pub use broker::BrokerConfig;
+pub use common_client::CommonClientConfig;
 pub use consumer::{AssignorKind, ConsumerConfig, GroupProtocol, IsolationLevel, OffsetReset};
 pub use consumer_groups::{ConsumerGroupSettings, MigrationPolicy};
 pub use consumer_policy::{

@@ -16,8 +16,8 @@ use super::super::{
     error::{ClientError, Result},
     network::{
         Answer, AutoCreate, Cluster, ClusterConfig, CoordinatorType, Failure, FailureCause,
-        LazyTimer, MissingTopics, NetworkConfig, NodeKey, Readiness, WantedTopics, decode,
-        find_coordinator, is_stale_metadata, read_coordinator, wire_name,
+        LazyTimer, MissingTopics, NodeKey, Readiness, WantedTopics, decode, find_coordinator,
+        is_stale_metadata, read_coordinator, wire_name,
     },
     retry::Backoff,
 };
@@ -30,28 +30,24 @@ const SEVERAL_KEYS: i16 = 4;
 #[derive(Clone, Debug)]
 #[allow(missing_docs)]
 pub struct AdminConfig {
-    pub client_id: String,
-    pub request_timeout: Duration,
+    pub common: CommonClientConfig,
     pub default_api_timeout: Duration,
-    pub retry_backoff: Duration,
-    pub retry_backoff_max: Duration,
-    pub reconnect_backoff: Duration,
-    pub reconnect_backoff_max: Duration,
-    pub socket_connection_setup_timeout: Duration,
 }
 
 impl Default for AdminConfig {
     fn default() -> Self {
-        AdminConfig {
+        let common = CommonClientConfig {
             client_id: "admin".into(),
             request_timeout: Duration::from_secs(30),
-            default_api_timeout: Duration::from_secs(60),
             retry_backoff: Duration::from_millis(100),
             retry_backoff_max: Duration::from_secs(1),
             reconnect_backoff: Duration::from_millis(50),
             reconnect_backoff_max: Duration::from_secs(1),
-            socket_connection_setup_timeout: Duration::from_secs(10),
-        }
+            connection_setup_timeout: Duration::from_secs(10),
+            metadata_max_age: Duration::from_secs(300),
+            rebootstraps: true,
+        };
+        AdminConfig { common, default_api_timeout: Duration::from_secs(60) }
     }
 }
 
@@ -128,22 +124,13 @@ struct Calls {
 impl Admin {
     /// Starts the background task. `env.rng` must be a child of the node's that no other client uses.
     pub fn new(env: &Env, bootstrap: &[Address], config: AdminConfig) -> Self {
-        let retry = Backoff::new(config.retry_backoff, config.retry_backoff_max);
-        let reconnect = Backoff::new(config.reconnect_backoff, config.reconnect_backoff_max);
+        let retry = Backoff::of_retries(&config.common);
         let cluster = ClusterConfig {
-            network: NetworkConfig {
-                client_id: config.client_id.clone(),
-                reconnect,
-                setup_timeout: config.socket_connection_setup_timeout,
-                request_timeout: config.request_timeout,
-                max_in_flight: 100,
-            },
+            common: config.common.clone(),
+            max_in_flight: 100,
             wanted: WantedTopics::All,
             auto_create: AutoCreate::Refused,
             missing_topics: MissingTopics::AskSoon,
-            metadata_max_age: Duration::from_secs(300),
-            rebootstraps: true,
-            retry: retry.clone(),
         };
         let state = Calls {
             cluster: Cluster::new(env, bootstrap, cluster),
@@ -316,7 +303,7 @@ impl Admin {
 
     /// Returns the timeout that requests give the controller.
     pub(super) fn timeout_ms(&self) -> i32 {
-        i32::try_from(self.config.request_timeout.as_millis()).unwrap_or(i32::MAX)
+        i32::try_from(self.config.common.request_timeout.as_millis()).unwrap_or(i32::MAX)
     }
 
     fn deadline(&self) -> Instant {

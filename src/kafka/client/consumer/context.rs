@@ -9,8 +9,7 @@ use super::{
 use crate::prelude::*;
 use crate::{
     network::{
-        AutoCreate, Cluster, ClusterConfig, MissingTopics, NetworkConfig, NodeKey, Readiness,
-        WantedTopics,
+        AutoCreate, Cluster, ClusterConfig, MissingTopics, NodeKey, Readiness, WantedTopics,
     },
     observer::Events,
     retry::Backoff,
@@ -50,14 +49,13 @@ impl Context {
         config: ConsumerConfig,
         events: Events,
     ) -> Self {
-        let retry = Backoff::new(config.retry_backoff, config.retry_backoff_max);
         Context {
             now: env.clock.now(),
-            cluster: Cluster::new(env, bootstrap, cluster_config(&config, &retry)),
+            cluster: Cluster::new(env, bootstrap, cluster_config(&config)),
             subscription: Subscription::default(),
             events,
             fetches_as: None,
-            retry,
+            retry: Backoff::of_retries(&config.common),
             rng: env.rng.stream("consumer/retry"),
             reconnect_at: None,
             task: Waker::noop().clone(),
@@ -160,15 +158,10 @@ impl Context {
     }
 }
 
-pub(crate) fn cluster_config(config: &ConsumerConfig, retry: &Backoff) -> ClusterConfig {
+pub(crate) fn cluster_config(config: &ConsumerConfig) -> ClusterConfig {
     ClusterConfig {
-        network: NetworkConfig {
-            client_id: config.client_id.clone(),
-            reconnect: Backoff::new(config.reconnect_backoff, config.reconnect_backoff_max),
-            setup_timeout: config.socket_connection_setup_timeout,
-            request_timeout: config.request_timeout,
-            max_in_flight: MAX_IN_FLIGHT,
-        },
+        common: config.common.clone(),
+        max_in_flight: MAX_IN_FLIGHT,
         wanted: WantedTopics::Named(SortedSet::new()),
         auto_create: if config.allow_auto_create_topics {
             AutoCreate::Allowed
@@ -179,8 +172,5 @@ pub(crate) fn cluster_config(config: &ConsumerConfig, retry: &Backoff) -> Cluste
             ClientLibrary::Librdkafka => MissingTopics::AskLater,
             _ => MissingTopics::AskSoon,
         },
-        metadata_max_age: config.metadata_max_age,
-        rebootstraps: config.rebootstraps,
-        retry: retry.clone(),
     }
 }

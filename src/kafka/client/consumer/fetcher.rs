@@ -107,7 +107,7 @@ impl Fetcher {
                 let Some((partition, offset, _)) = asked.cloned() else { continue };
                 if part.preferred_read_replica.0 >= 0 {
                     let replica = BrokerId(part.preferred_read_replica.0);
-                    let until = cx.now + cx.config.metadata_max_age;
+                    let until = cx.now + cx.config.common.metadata_max_age;
                     self.read_replicas.choose(partition.clone(), replica, until);
                     cx.events.emit(|| ClientEvent::ReadsFrom {
                         partition: partition.clone(),

@@ -267,7 +267,7 @@ pub(crate) fn send_resets(cx: &mut Context) {
         if !cx.sendable(node) {
             continue;
         }
-        let retry_at = cx.now + cx.config.request_timeout;
+        let retry_at = cx.now + cx.config.common.request_timeout;
         for (partition, _) in &partitions {
             cx.subscription.set_retry(partition, retry_at);
         }

@@ -226,7 +226,7 @@ impl Rebalance {
         self.phase = JoinPhase::JoinSent;
         self.joined_subscription = cx.subscription.topics().cloned();
         self.assignment_snapshot = None;
-        let timeout = cx.config.request_timeout.max(rebalance_timeout + JOIN_TIMEOUT_LAPSE);
+        let timeout = cx.config.common.request_timeout.max(rebalance_timeout + JOIN_TIMEOUT_LAPSE);
         let deadline = cx.now + timeout;
         cx.cluster.send_until(node, Request::Join(generation), deadline, |version| {
             if version < 8 { request.with_reason(None) } else { request }

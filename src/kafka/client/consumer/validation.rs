@@ -39,7 +39,7 @@ pub(crate) fn send(cx: &mut Context) {
         if !cx.sendable(node) {
             continue;
         }
-        let until = cx.now + cx.config.request_timeout;
+        let until = cx.now + cx.config.common.request_timeout;
         for (partition, _, leader_epoch) in &asked {
             cx.subscription.begin_validation(partition, *leader_epoch, until);
         }

@@ -5,7 +5,7 @@ use std::task::Context;
 use retrial_protocol::codecs::Request;
 
 use super::{
-    Metadata, NetworkClient, NetworkConfig, NodeKey, Readiness, WantedTopics,
+    Metadata, NetworkClient, NodeKey, Readiness, WantedTopics,
     channel::FailureCause,
     metadata::{AutoCreate, MissingTopics},
     multiplexer::{Answer, Expect, NetworkEvent},
@@ -15,15 +15,12 @@ use crate::{prelude::*, retry::Backoff};
 
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterConfig {
-    pub(crate) network: NetworkConfig,
+    pub(crate) common: CommonClientConfig,
+    /// `max.in.flight.requests.per.connection`.
+    pub(crate) max_in_flight: usize,
     pub(crate) wanted: WantedTopics,
     pub(crate) auto_create: AutoCreate,
     pub(crate) missing_topics: MissingTopics,
-    pub(crate) metadata_max_age: Duration,
-    /// True if the client asks the bootstrap addresses again when no known broker is available
-    /// (`metadata.recovery.strategy`, KIP-899).
-    pub(crate) rebootstraps: bool,
-    pub(crate) retry: Backoff,
 }
 
 /// The answer to a request of the owner, or its failure.
@@ -42,7 +39,6 @@ pub(crate) struct Cluster<C> {
     network: NetworkClient<Purpose<C>>,
     metadata: Metadata,
     bootstrap: Vec<(NodeKey, Address)>,
-    rebootstraps: bool,
     /// True if the client asks the bootstrap addresses for metadata.
     bootstrapping: bool,
     metadata_in_flight: bool,
@@ -56,7 +52,8 @@ impl<C> Cluster<C> {
     pub(crate) fn new(env: &Env, bootstrap: &[Address], config: ClusterConfig) -> Self {
         let mut network = NetworkClient::new(
             env.network.clone(),
-            config.network,
+            config.common.clone(),
+            config.max_in_flight,
             env.rng.stream("client/network"),
         );
         let now = env.clock.now();
@@ -74,11 +71,10 @@ impl<C> Cluster<C> {
                 config.wanted,
                 config.auto_create,
                 config.missing_topics,
-                config.metadata_max_age,
-                config.retry,
+                config.common.metadata_max_age,
+                Backoff::of_retries(&config.common),
             ),
             bootstrap,
-            rebootstraps: config.rebootstraps,
             bootstrapping: true,
             metadata_in_flight: false,
             rng: env.rng.stream("client/metadata"),
@@ -282,7 +278,7 @@ impl<C> Cluster<C> {
     /// answer.
     fn maybe_rebootstrap(&mut self, now: Instant) {
         if self.bootstrapping
-            || !self.rebootstraps
+            || !self.network.config().rebootstraps
             || self.network.is_any_available(&self.candidates(), now)
         {
             return;

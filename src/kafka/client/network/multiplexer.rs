@@ -28,17 +28,6 @@ pub(crate) enum NodeKey {
     Coordinator(BrokerId),
 }
 
-#[derive(Clone, Debug)]
-pub(crate) struct NetworkConfig {
-    pub(crate) client_id: String,
-    pub(crate) reconnect: Backoff,
-    /// `socket.connection.setup.timeout.ms`. Departure: it does not grow with repeated failures.
-    pub(crate) setup_timeout: Duration,
-    pub(crate) request_timeout: Duration,
-    /// `max.in.flight.requests.per.connection`.
-    pub(crate) max_in_flight: usize,
-}
-
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Readiness {
     Ready,
@@ -93,7 +82,8 @@ pub(crate) enum Expect {
 
 pub(crate) struct NetworkClient<C> {
     network: Arc<dyn Network>,
-    config: NetworkConfig,
+    config: CommonClientConfig,
+    max_in_flight: usize,
     rng: ChaCha8Rng,
     channels: SortedMap<NodeKey, Channel<C>>,
     correlation: i32,
@@ -105,10 +95,16 @@ pub(crate) struct NetworkClient<C> {
 }
 
 impl<C> NetworkClient<C> {
-    pub(crate) fn new(network: Arc<dyn Network>, config: NetworkConfig, rng: ChaCha8Rng) -> Self {
+    pub(crate) fn new(
+        network: Arc<dyn Network>,
+        config: CommonClientConfig,
+        max_in_flight: usize,
+        rng: ChaCha8Rng,
+    ) -> Self {
         NetworkClient {
             network,
             config,
+            max_in_flight,
             rng,
             channels: SortedMap::new(),
             correlation: 0,
@@ -118,7 +114,7 @@ impl<C> NetworkClient<C> {
         }
     }
 
-    pub(crate) fn config(&self) -> &NetworkConfig {
+    pub(crate) fn config(&self) -> &CommonClientConfig {
         &self.config
     }
 
@@ -151,7 +147,7 @@ impl<C> NetworkClient<C> {
     /// True if a request could be sent at once, without starting a connection.
     pub(crate) fn can_send(&self, node: NodeKey) -> bool {
         self.channels.get(&node).is_some_and(|channel| {
-            channel.is_ready() && channel.in_flight.len() < self.config.max_in_flight
+            channel.is_ready() && channel.in_flight.len() < self.max_in_flight
         })
     }
 
@@ -181,7 +177,7 @@ impl<C> NetworkClient<C> {
                 let attempt = self.network.connect(channel.address.clone());
                 channel.state = ConnectionState::Connecting {
                     attempt,
-                    deadline: now + self.config.setup_timeout,
+                    deadline: now + self.config.connection_setup_timeout,
                 };
                 // The task that reads must poll the attempt, so that the attempt can wake it.
                 channel.waker().wake();
@@ -454,7 +450,9 @@ impl<C> NetworkClient<C> {
             ConnectionState::Connecting { .. } => None,
             ConnectionState::Connected(wire) => Some(wire),
         };
-        channel.retry_at = now + self.config.reconnect.delay(channel.failures, &mut self.rng);
+        let backoff =
+            Backoff::new(self.config.reconnect_backoff, self.config.reconnect_backoff_max);
+        channel.retry_at = now + backoff.delay(channel.failures, &mut self.rng);
         channel.failures += 1;
         for request in channel.in_flight.drain(..) {
             let was_sent = wire.as_ref().is_some_and(|wire| wire.has_written(request.end));

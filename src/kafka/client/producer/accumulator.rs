@@ -77,7 +77,7 @@ impl Accumulator {
         // The configuration has checked the name.
         let codec = Compression::ALL.into_iter().find(|codec| codec.name() == config.compression);
         Accumulator {
-            retry: Backoff::new(config.retry_backoff, config.retry_backoff_max),
+            retry: Backoff::of_retries(&config.common),
             compression: codec.unwrap_or_default(),
             config,
             backoff_rng: rng.stream("retry"),

@@ -16,9 +16,7 @@ use super::{
 use crate::prelude::*;
 use crate::{
     error::{ClientError, Result},
-    network::{
-        AutoCreate, Cluster, ClusterConfig, LazyTimer, MissingTopics, NetworkConfig, WantedTopics,
-    },
+    network::{AutoCreate, Cluster, ClusterConfig, LazyTimer, MissingTopics, WantedTopics},
     observer::{ClientObserver, Events},
     retry::Backoff,
 };
@@ -58,8 +56,7 @@ impl Producer {
         observer: Option<Arc<dyn ClientObserver>>,
     ) -> Self {
         let config = Arc::new(config);
-        let retry = Backoff::new(config.retry_backoff, config.retry_backoff_max);
-        let cluster = Cluster::new(env, bootstrap, cluster_config(&config, &retry));
+        let cluster = Cluster::new(env, bootstrap, cluster_config(&config));
         let accumulator = Accumulator::new(config.clone(), env.rng.child("producer"));
         let events = Events::new(observer);
         let owner = match config.transactional_id {
@@ -70,6 +67,7 @@ impl Producer {
             .enable_idempotence
             .then(|| Idempotence::new(owner, config.policy.renumbered_batches));
         let batches = Batches::new(config.clone(), accumulator, idempotence, events);
+        let retry = Backoff::of_retries(&config.common);
         let id_request = ProducerIdRequest::new(retry, env.rng.stream("producer/init"));
         let transactions = Transactions::new(config.clone());
         let sender = Sender::new(cluster, batches, id_request, transactions);
@@ -323,21 +321,13 @@ impl SenderTask {
     }
 }
 
-fn cluster_config(config: &ProducerConfig, retry: &Backoff) -> ClusterConfig {
+fn cluster_config(config: &ProducerConfig) -> ClusterConfig {
     ClusterConfig {
-        network: NetworkConfig {
-            client_id: config.client_id.clone(),
-            reconnect: Backoff::new(config.reconnect_backoff, config.reconnect_backoff_max),
-            setup_timeout: config.socket_connection_setup_timeout,
-            request_timeout: config.request_timeout,
-            max_in_flight: config.max_in_flight,
-        },
+        common: config.common.clone(),
+        max_in_flight: config.max_in_flight,
         wanted: WantedTopics::Named(Default::default()),
         // The Java producer always allows it; the broker's `auto.create.topics.enable` decides.
         auto_create: AutoCreate::Allowed,
         missing_topics: MissingTopics::AskSoon,
-        metadata_max_age: config.metadata_max_age,
-        rebootstraps: config.rebootstraps,
-        retry: retry.clone(),
     }
 }

@@ -211,7 +211,7 @@ impl Batches {
             .with_transactional_id(transactional_id.map(|id| StrBytes::from_string(id).into()))
             .with_acks(acks_code(self.config.acks))
             .with_timeout_ms(
-                i32::try_from(self.config.request_timeout.as_millis()).unwrap_or(i32::MAX),
+                i32::try_from(self.config.common.request_timeout.as_millis()).unwrap_or(i32::MAX),
             )
             .with_topic_data(topics);
         Some((sent, request))

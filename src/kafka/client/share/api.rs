@@ -16,7 +16,6 @@ use crate::{
     error::{ClientError, Result},
     network::{Cluster, LazyTimer, WantedTopics},
     observer::Events,
-    retry::Backoff,
 };
 
 /// A member of a share group, like Java's `KafkaShareConsumer`.
@@ -36,13 +35,12 @@ impl ShareConsumer {
         topics: SortedSet<TopicName>,
         observer: Option<Arc<dyn ClientObserver>>,
     ) -> Self {
-        let retry = Backoff::new(config.retry_backoff, config.retry_backoff_max);
-        let mut cluster = Cluster::new(env, bootstrap, cluster_config(&config, &retry));
+        let mut cluster = Cluster::new(env, bootstrap, cluster_config(&config));
         cluster.metadata_mut().set_wanted(WantedTopics::Named(topics.clone()));
         let id = uuid::Uuid::from_u128(env.rng.stream("share/member").random());
         let group = config.group_id.as_deref().unwrap_or_default();
         let core = Arc::new(Lock::new(Core {
-            membership: Membership::new(group, id, topics, config.retry_backoff),
+            membership: Membership::new(group, id, topics, config.common.retry_backoff),
             config,
             cluster,
             sessions: SortedMap::new(),

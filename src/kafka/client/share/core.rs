@@ -171,7 +171,7 @@ impl Core {
                     "share consumer: loses its session with acknowledgements in flight"
                 );
                 session.reset();
-                session.pause_until = now + self.config.retry_backoff;
+                session.pause_until = now + self.config.common.retry_backoff;
                 report(&self.events, sent, |_| Err(error.clone()));
                 None
             }
@@ -200,7 +200,7 @@ impl Core {
                 let partition = self.name_of(place).filter(|_| data.error_code == 0);
                 let session = self.sessions.entry(broker).or_default();
                 let Some(partition) = partition else {
-                    session.pause_until = now + self.config.retry_backoff;
+                    session.pause_until = now + self.config.common.retry_backoff;
                     self.cluster.metadata_mut().request_update();
                     continue;
                 };

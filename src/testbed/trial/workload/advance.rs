@@ -96,7 +96,7 @@ impl Patience {
         // of a new topic as late as its metadata gets old.
         let groups = members.flatten().map(|member| {
             let rebalance = member.session_timeout + member.max_poll_interval;
-            rebalance.max(member.metadata_max_age)
+            rebalance.max(member.common.metadata_max_age)
         });
         let producers = plan.producers.iter().filter_map(|(name, it)| it.client_config(name).ok());
         let sends = producers.map(|producer| producer.delivery_timeout.max(producer.max_block));

@@ -335,7 +335,7 @@ impl Transactions {
                     Readiness::Ready if cluster.can_send(node) => Some(node),
                     Readiness::Ready | Readiness::Connecting => None,
                     Readiness::BackingOff(_) => {
-                        return Some(self.queue.unreachable(now, self.config.retry_backoff));
+                        return Some(self.queue.unreachable(now, self.config.common.retry_backoff));
                     }
                 }
             }
@@ -450,7 +450,7 @@ impl Transactions {
         let concurrent = ClientError::Broker(ResponseError::ConcurrentTransactions);
         let is_first = matches!(pending.request, Request::AddPartitions { .. }) && !self.started;
         // `retry.backoff.ms` does not grow for these requests.
-        let backoff = match self.config.retry_backoff {
+        let backoff = match self.config.common.retry_backoff {
             backoff if error == concurrent && is_first => backoff.min(ADD_PARTITIONS_BACKOFF),
             backoff => backoff,
         };
