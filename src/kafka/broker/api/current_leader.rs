@@ -30,3 +30,18 @@ impl<'a> CurrentLeaders<'a> {
         self.told.iter().filter_map(|id| self.metadata.endpoint(*id))
     }
 }
+
+/// Returns the endpoints of the collected leaders, as the response in that module has them.
+macro_rules! endpoints {
+    ($module:ident, $leaders:expr) => {{
+        let endpoints = $leaders.endpoints().map(|it| {
+            $module::NodeEndpoint::default()
+                .with_node_id(WireBrokerId(it.id.0))
+                .with_host(text(&it.advertised.host))
+                .with_port(it.advertised.port.into())
+                .with_rack(it.rack.as_deref().map(text))
+        });
+        endpoints.collect()
+    }};
+}
+pub(crate) use endpoints;

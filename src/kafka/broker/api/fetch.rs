@@ -21,7 +21,12 @@ use retrial_raft::wire::to_fetch_response;
 
 use crate::api::prelude::*;
 use crate::{
-    api::{call::Sender, current_leader::CurrentLeaders, nodes::ask_replica, services::missing},
+    api::{
+        call::Sender,
+        current_leader::{CurrentLeaders, endpoints},
+        nodes::ask_replica,
+        services::missing,
+    },
     fetch_sessions::{
         cache::Demand,
         fetch_read::{Limits, Wanted, read_or_wait},
@@ -255,12 +260,5 @@ fn tell_leaders(services: &Services, answers: &mut [Answered]) -> Vec<NodeEndpoi
         };
         answer.found.leader = name.and_then(|name| leaders.tell(&name, *partition));
     }
-    let endpoints = leaders.endpoints().map(|broker| {
-        NodeEndpoint::default()
-            .with_node_id(WireBrokerId(broker.id.0))
-            .with_host(StrBytes::from_string(broker.advertised.host))
-            .with_port(i32::from(broker.advertised.port))
-            .with_rack(broker.rack.map(StrBytes::from_string))
-    });
-    endpoints.collect()
+    endpoints!(fetch_response, leaders)
 }

@@ -10,14 +10,16 @@
 use kafka_protocol::messages::{
     produce_request::PartitionProduceData,
     produce_response::{
-        BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse,
-        TopicProduceResponse,
+        BatchIndexAndErrorMessage, LeaderIdAndEpoch, PartitionProduceResponse, TopicProduceResponse,
     },
 };
 
 use crate::api::prelude::*;
 use crate::{
-    api::{current_leader::CurrentLeaders, services::name_by_id},
+    api::{
+        current_leader::{CurrentLeaders, endpoints},
+        services::name_by_id,
+    },
     partition::{
         partition::{Partition, WriteError, Written},
         wait::wait_on,
@@ -311,12 +313,5 @@ fn tell_leaders(services: &Services, response: &mut ProduceResponse) {
             }
         }
     }
-    let endpoints = leaders.endpoints().map(|broker| {
-        NodeEndpoint::default()
-            .with_node_id(WireBrokerId(broker.id.0))
-            .with_host(StrBytes::from_string(broker.advertised.host))
-            .with_port(i32::from(broker.advertised.port))
-            .with_rack(broker.rack.map(StrBytes::from_string))
-    });
-    response.node_endpoints = endpoints.collect();
+    response.node_endpoints = endpoints!(produce_response, leaders);
 }

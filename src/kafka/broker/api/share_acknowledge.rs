@@ -7,7 +7,11 @@ use kafka_protocol::messages::share_acknowledge_response::{
 use retrial_coordinator::group::consumer::Refusal;
 use retrial_protocol::later_versions::LOCK_TIMEOUT;
 
-use crate::api::{current_leader::CurrentLeaders, prelude::*, shares};
+use crate::api::{
+    current_leader::{CurrentLeaders, endpoints},
+    prelude::*,
+    shares,
+};
 use crate::share::{
     led::config_of,
     messages::fields,
@@ -60,7 +64,7 @@ async fn acknowledge(
             }
         }
     }
-    response.node_endpoints = shares::endpoints!(share_acknowledge_response, leaders);
+    response.node_endpoints = endpoints!(share_acknowledge_response, leaders);
     if call.version() >= 2 {
         let lock = config_of(&services.context, &key.0).lock_duration;
         response.unknown_tagged_fields = LOCK_TIMEOUT.of(lock.as_millis() as i64);

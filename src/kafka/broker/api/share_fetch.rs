@@ -12,7 +12,7 @@ use retrial_coordinator::{
 use retrial_protocol::later_versions::{ACQUIRE_MODE, IS_RENEWAL};
 
 use crate::api::{
-    current_leader::CurrentLeaders,
+    current_leader::{CurrentLeaders, endpoints},
     prelude::*,
     shares::{self, Place},
 };
@@ -215,5 +215,5 @@ fn respond(services: &Services, answers: BTreeMap<Place, PartitionData>) -> Shar
             }
         }
     }
-    response.with_node_endpoints(shares::endpoints!(share_fetch_response, leaders))
+    response.with_node_endpoints(endpoints!(share_fetch_response, leaders))
 }

@@ -29,7 +29,7 @@ use crate::{
         reconcile::reconcile,
         snapshots::Snapshots,
     },
-    storage::checkpoints::Checkpoints,
+    storage::{checkpoints::Checkpoints, removal::sync_names},
 };
 
 /// `KafkaRaftClient.RaftMetadataLogCleanerManager`
@@ -70,9 +70,7 @@ pub(crate) async fn prepare(
     let disk = env.disk.as_ref();
     let dir = log.dir().to_owned();
     // Files in the log's directory are durable only once the directory itself is.
-    let synced = disk.sync_dir("").await;
-    let path = || "the data directory".to_owned();
-    synced.map_err(|source| LogError::Io { action: "sync", path: path(), source })?;
+    sync_names(disk).await?;
     let election = disk::load_election(disk, &dir)?;
     let snapshots = Snapshots::load(Arc::clone(&env.disk), &dir, log.start_offset())?;
     reconcile(log, &snapshots, durable, env.clock.wall_time())?;

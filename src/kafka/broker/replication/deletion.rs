@@ -10,7 +10,7 @@ use crate::{
     replication::fetcher::Fetchers,
     storage::{
         logs::Logs,
-        removal::{remove_partition, sync_moves},
+        removal::{remove_partition, sync_names},
     },
 };
 
@@ -49,7 +49,7 @@ impl Deletion {
             some = true;
         }
         if some {
-            sync_moves(context).await?;
+            sync_names(&*context.disk).await?;
             // A new topic of the same name must not be opened with these partitions' offsets.
             self.logs.checkpoints.partitions_removed().await;
         }

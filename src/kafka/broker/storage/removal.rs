@@ -73,7 +73,7 @@ pub(crate) async fn set_stray_aside(
     tracing::warn!(broker = node.0, partition = %id, %other, "stray directory moved aside");
     reached!("broker: sets the log of a topic aside that was made again");
     move_dir(context, &dir, &free_name(context, id, other, STRAY))?;
-    sync_moves(context).await
+    sync_names(&*context.disk).await
 }
 
 /// Schedules the removals that were due when the broker last went down.
@@ -104,8 +104,8 @@ fn move_dir(context: &Context, from: &str, to: &str) -> Result<(), LogError> {
 }
 
 /// Makes the new names of directories durable.
-pub(crate) async fn sync_moves(context: &Context) -> Result<(), LogError> {
-    let synced = context.disk.sync_dir("").await;
+pub(crate) async fn sync_names(disk: &dyn Disk) -> Result<(), LogError> {
+    let synced = disk.sync_dir("").await;
     synced.map_err(|source| LogError::Io {
         action: "sync",
         path: "the data directory".into(),
