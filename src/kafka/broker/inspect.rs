@@ -5,17 +5,14 @@ use crate::{
     context::Context,
     controller::registration::Registration,
     node::Node,
-    partition::{
-        partition::{Partition, Written},
-        partitions::Partitions,
-    },
+    partition::partition::{Partition, Written},
+    storage::logs::Logs,
 };
 
 /// One process of a broker; stays valid after the broker has stopped.
 #[derive(Clone)]
 pub struct Inspector {
-    context: Context,
-    partitions: Arc<Partitions>,
+    logs: Logs,
     registration: Arc<Registration>,
 }
 
@@ -29,8 +26,7 @@ impl Node {
     /// Returns a view of the node's insides, for tests.
     pub fn inspector(&self) -> Inspector {
         Inspector {
-            context: self.basis.context.clone(),
-            partitions: Arc::clone(&self.storage.logs.partitions),
+            logs: self.storage.logs.clone(),
             registration: Arc::clone(&self.basis.registration),
         }
     }
@@ -39,18 +35,18 @@ impl Node {
 impl Inspector {
     /// Returns the partition if the broker has a replica of it.
     pub fn partition(&self, topic: &str, partition: i32) -> Option<InspectedPartition> {
-        let found = self.partitions.find(topic, partition)?;
-        Some(InspectedPartition(self.context.clone(), found))
+        let found = self.logs.partitions.find(topic, partition)?;
+        Some(InspectedPartition(self.logs.context.clone(), found))
     }
 
     /// Returns the request that this process registers with.
     pub fn registration(&self) -> BrokerRegistrationRequest {
-        self.registration.request(&self.context.config, BrokerEpoch::NONE)
+        self.registration.request(&self.logs.context.config, BrokerEpoch::NONE)
     }
 
     /// True if both are the same process of the broker.
     pub fn is(&self, other: &Inspector) -> bool {
-        self.context == other.context
+        self.logs.context == other.logs.context
     }
 }
 

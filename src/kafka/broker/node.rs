@@ -105,7 +105,6 @@ pub struct Node {
     server: Arc<Server>,
     /// For other nodes. It has quotas of its own, so that clients cannot lock them out.
     node_server: Arc<Server>,
-    network: Arc<dyn Network>,
     /// Those that an operator adds while the broker runs.
     added: AddedListeners,
     /// Only for other nodes, if they do not connect where clients do.
@@ -151,10 +150,10 @@ impl Node {
             metadata.load_snapshot(runtime.now(), id, contents);
         }
         resume_removals(&basis.context, config.config.topic_defaults.file_delete_delay);
-        let network = &env.network;
+        let network = &*env.network;
         let (listener, node_listener) = match config.node_listeners.get(&config.broker_id) {
-            Some(address) => (None, Some(listen(&**network, address).await?)),
-            None => (Some(listen(&**network, &config.listen).await?), None),
+            Some(address) => (None, Some(listen(network, address).await?)),
+            None => (Some(listen(network, &config.listen).await?), None),
         };
 
         let storage = basis.storage(files);
@@ -174,7 +173,7 @@ impl Node {
 
         let [server, node_server] = [false, true]
             .map(|is_for_nodes| Arc::new(Server::new(Arc::clone(&services), is_for_nodes)));
-        let added = AddedListeners::new(services, Arc::clone(network));
+        let added = AddedListeners::new(services);
         let listening = Arc::new(Signal::new(listener.is_some()));
         Ok(Node {
             added,
@@ -183,7 +182,6 @@ impl Node {
             last_shutdown,
             server,
             node_server,
-            network: env.network,
             node_listener,
             listener,
             listening,
@@ -206,7 +204,6 @@ impl Node {
         others: impl Future<Output = ()>,
     ) -> Result<(), NodeError> {
         let readiness = self.readiness();
-        let network = &*self.network;
         let Basis { context, quorum, registration, .. } = &self.basis;
         let Surroundings { config, metadata, .. } = &**context;
         let opening = async {
@@ -215,7 +212,7 @@ impl Node {
                 true => readiness.wait_for_brokers().await,
                 false => metadata.wait_until_open().await,
             }
-            listen(network, &config.listen).await
+            listen(&*context.network, &config.listen).await
         };
         let mut reception = Reception {
             context,
@@ -229,7 +226,7 @@ impl Node {
         // Clients connect as before until the broker has the controller's leave.
         let leave = async {
             stop.await;
-            registration.shut_down(context, config).await;
+            registration.shut_down(context).await;
         };
         reception.accept_until(leave, opening).await;
         reception.refuse_clients();
@@ -366,9 +363,8 @@ impl Basis {
             events,
             metadata: Arc::new(metadata),
         });
-        let network = Arc::clone(&env.network);
         Ok(Basis {
-            connector: Connector::new(context.clone(), network, node),
+            connector: Connector::new(context.clone()),
             context,
             tls: tls.map(Arc::new),
             quorum,

@@ -1,6 +1,5 @@
 //! One connection to another node: a request, its answer, the next request.
 
-use retrial_env::Network;
 use retrial_protocol::{
     codecs::Request,
     frame::{FrameError, FrameReader},
@@ -31,7 +30,6 @@ pub(crate) enum PeerError {
 #[derive(Clone)]
 pub(crate) struct Connector {
     context: Context,
-    network: Arc<dyn Network>,
     /// The client id in requests.
     client_id: Arc<str>,
 }
@@ -46,9 +44,10 @@ pub(crate) struct Peer {
 }
 
 impl Connector {
-    pub(crate) fn new(context: Context, network: Arc<dyn Network>, node: BrokerId) -> Self {
+    pub(crate) fn new(context: Context) -> Self {
+        let node = context.config.broker_id;
         let client_id = format!("broker-{node}").into();
-        Connector { context, network, client_id }
+        Connector { context, client_id }
     }
 
     /// Returns a node to send requests to. The first request connects.
@@ -102,7 +101,7 @@ impl Peer {
 
     async fn exchange(&mut self, frame: Bytes) -> Result<Bytes, PeerError> {
         if self.connection.is_none() {
-            let connected = self.connector.network.connect(self.address.clone()).await;
+            let connected = self.connector.context.network.connect(self.address.clone()).await;
             let stream = connected.map_err(PeerError::Unreachable)?;
             let reader = FrameReader::new(FrameReader::LARGEST_RESPONSE);
             self.connection = Some((stream, reader));

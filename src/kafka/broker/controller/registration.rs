@@ -89,7 +89,8 @@ impl Registration {
     }
 
     /// Moves this broker's leaderships to others, as far as the controller helps.
-    pub(crate) async fn shut_down(&self, context: &Context, config: &NodeConfig) {
+    pub(crate) async fn shut_down(&self, context: &Context) {
+        let config = &context.config;
         if !self.running.get() || !config.config.controlled_shutdown {
             return;
         }

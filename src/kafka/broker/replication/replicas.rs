@@ -40,15 +40,12 @@ impl Replicas {
             let partition = match self.opener.logs.partitions.get(&id) {
                 Some(partition) => partition,
                 None => {
-                    let config = match &shared {
-                        Some((of, config)) if *of == topic_id => Arc::clone(config),
-                        _ => {
-                            let topic = image.topic_by_id(topic_id).expect("it has the partition");
-                            self.opener.config(topic)
-                        }
-                    };
-                    shared = Some((topic_id, Arc::clone(&config)));
-                    self.opener.open(id, topic_id, config).await?
+                    shared.take_if(|(of, _)| *of != topic_id);
+                    let (_, config) = shared.get_or_insert_with(|| {
+                        let topic = image.topic_by_id(topic_id).expect("it has the partition");
+                        (topic_id, self.opener.config(topic))
+                    });
+                    self.opener.open(id, topic_id, Arc::clone(config)).await?
                 }
             };
             self.follow(&partition, &after);

@@ -1,8 +1,8 @@
-//! The clock, the disk and the tasks of a node, and jobs that wait for a time or for the disk.
+//! The clock, the disk, the network and the tasks of a node, and jobs that wait for a time or for the disk.
 
 use std::{fmt::Display, sync::Arc, time::Duration};
 
-use retrial_env::{BoxFuture, Clock, Disk, Env, Instant, Tasks, WallTime};
+use retrial_env::{BoxFuture, Clock, Disk, Env, Instant, Network, Tasks, WallTime};
 use tokio::sync::oneshot;
 
 use crate::runtime::{
@@ -14,6 +14,7 @@ use crate::runtime::{
 pub struct Runtime {
     pub clock: Arc<dyn Clock>,
     pub disk: Arc<dyn Disk>,
+    pub network: Arc<dyn Network>,
     pub tasks: Arc<dyn Tasks>,
     pub shutdown: Shutdown,
     pub timers: Timers,
@@ -22,10 +23,11 @@ pub struct Runtime {
 
 impl Runtime {
     pub fn new(env: &Env, shutdown: Shutdown) -> Self {
-        let Env { clock, disk, tasks, .. } = env.clone();
+        let Env { clock, disk, network, tasks, .. } = env.clone();
         Runtime {
             clock,
             disk,
+            network,
             tasks,
             shutdown,
             timers: Timers::default(),

@@ -6,7 +6,7 @@ use std::{convert::Infallible, future::pending, pin::pin, sync::Arc};
 
 use futures_util::future::select_all;
 use retrial_config::{ListenerAddress, listeners};
-use retrial_env::{Address, Network, Stream};
+use retrial_env::{Address, Stream};
 
 use crate::{
     api::{call::Sender, services::Services},
@@ -27,11 +27,9 @@ struct Added {
 
 impl Added {
     /// Returns the next connection. Waits forever if the address is not bound.
-    async fn accept(&mut self, context: &Context) -> (Option<(Stream, Address)>, Arc<Server>) {
+    async fn accept(&mut self, context: &Context) -> Option<(Stream, Address)> {
         match &mut self.listener {
-            Some(listener) => {
-                (listener.accept(context, &self.server).await, Arc::clone(&self.server))
-            }
+            Some(listener) => listener.accept(context, &self.server).await,
             None => pending().await,
         }
     }
@@ -40,13 +38,12 @@ impl Added {
 /// All listeners of a broker beside that of its start.
 pub(crate) struct AddedListeners {
     services: Arc<Services>,
-    network: Arc<dyn Network>,
     open: Vec<Added>,
 }
 
 impl AddedListeners {
-    pub(crate) fn new(services: Arc<Services>, network: Arc<dyn Network>) -> Self {
-        AddedListeners { services, network, open: Vec::new() }
+    pub(crate) fn new(services: Arc<Services>) -> Self {
+        AddedListeners { services, open: Vec::new() }
     }
 
     /// Serves their connections, and opens and closes them as the settings change.
@@ -58,13 +55,13 @@ impl AddedListeners {
             while !self.open.is_empty() {
                 let accepts =
                     self.open.iter_mut().map(|added| Box::pin(added.accept(&services.context)));
-                let (accepted, server) = tokio::select! {
+                let (accepted, index) = tokio::select! {
                     biased;
                     () = &mut changed => break,
-                    (accepted, ..) = select_all(accepts) => accepted,
+                    (accepted, index, _) = select_all(accepts) => (accepted, index),
                 };
                 if let Some((stream, peer)) = accepted {
-                    server.accept(stream, peer, sender);
+                    self.open[index].server.accept(stream, peer, sender);
                 }
             }
             if self.open.is_empty() {
@@ -99,21 +96,17 @@ impl AddedListeners {
         });
         for listener in wanted {
             if self.open.iter().all(|open| open.address.name != listener.name) {
-                let added = listen(&self.services, &*self.network, listener).await;
+                let added = listen(&self.services, listener).await;
                 self.open.push(added);
             }
         }
     }
 }
 
-async fn listen(
-    services: &Arc<Services>,
-    network: &dyn Network,
-    listener: ListenerAddress,
-) -> Added {
+async fn listen(services: &Arc<Services>, listener: ListenerAddress) -> Added {
     let host = if listener.host.is_empty() { ANY } else { &listener.host };
     let address = Address::new(host, listener.port);
-    let bound = network.listen(address.clone()).await;
+    let bound = services.context.network.listen(address.clone()).await;
     match &bound {
         Ok(_) => tracing::info!(listener = listener.name, %address, "listening"),
         Err(error) => {

@@ -33,11 +33,16 @@ struct Unfinished {
 /// The memory of a connection's request. Dropping it frees the memory.
 pub(crate) struct Share {
     memory: Arc<RequestMemory>,
-    /// The bytes that count.
+    counted: Counted,
+    gives_way: Arc<Notify>,
+}
+
+/// The part of a request that counts.
+#[derive(Default)]
+struct Counted {
     bytes: usize,
     /// The time of the last bytes, while the request is unfinished and some of it counts.
     place: Option<u64>,
-    gives_way: Arc<Notify>,
 }
 
 /// There is no room for a request.
@@ -51,43 +56,11 @@ impl RequestMemory {
     }
 
     pub(crate) fn share(self: &Arc<Self>) -> Share {
-        Share { memory: Arc::clone(self), bytes: 0, place: None, gives_way: Arc::default() }
+        Share { memory: Arc::clone(self), counted: Counted::default(), gives_way: Arc::default() }
     }
 }
 
-impl Share {
-    /// Counts the bytes that have arrived so far.
-    pub(crate) fn grow(&mut self, arrived: usize) -> Result<(), NoRoom> {
-        let bytes = arrived.saturating_sub(FREE_BYTES);
-        if bytes == 0 {
-            return Ok(());
-        }
-        let memory = Arc::clone(&self.memory);
-        let mut state = memory.state.lock();
-        self.finish_in(&mut state)?;
-        state.used = state.used - self.bytes + bytes;
-        self.bytes = bytes;
-        while state.used > memory.max {
-            let (_, longest) = state.unfinished.pop_first().ok_or(NoRoom)?;
-            state.used -= longest.bytes;
-            longest.gives_way.notify_one();
-        }
-        state.clock += 1;
-        let now = state.clock;
-        let gives_way = Arc::clone(&self.gives_way);
-        state.unfinished.insert(now, Unfinished { bytes, gives_way });
-        self.place = Some(now);
-        Ok(())
-    }
-
-    /// Notes that the whole request has arrived. From now on it does not give way.
-    pub(crate) fn finish(&mut self) -> Result<(), NoRoom> {
-        match self.place {
-            Some(_) => self.finish_in(&mut Arc::clone(&self.memory).state.lock()),
-            None => Ok(()),
-        }
-    }
-
+impl Counted {
     fn finish_in(&mut self, state: &mut Usage) -> Result<(), NoRoom> {
         if let Some(place) = self.place.take()
             && state.unfinished.remove(&place).is_none()
@@ -98,21 +71,53 @@ impl Share {
         }
         Ok(())
     }
+}
+
+impl Share {
+    /// Counts the bytes that have arrived so far.
+    pub(crate) fn grow(&mut self, arrived: usize) -> Result<(), NoRoom> {
+        let bytes = arrived.saturating_sub(FREE_BYTES);
+        if bytes == 0 {
+            return Ok(());
+        }
+        let mut state = self.memory.state.lock();
+        self.counted.finish_in(&mut state)?;
+        state.used = state.used - self.counted.bytes + bytes;
+        self.counted.bytes = bytes;
+        while state.used > self.memory.max {
+            let (_, longest) = state.unfinished.pop_first().ok_or(NoRoom)?;
+            state.used -= longest.bytes;
+            longest.gives_way.notify_one();
+        }
+        state.clock += 1;
+        let now = state.clock;
+        let gives_way = Arc::clone(&self.gives_way);
+        state.unfinished.insert(now, Unfinished { bytes, gives_way });
+        self.counted.place = Some(now);
+        Ok(())
+    }
+
+    /// Notes that the whole request has arrived. From now on it does not give way.
+    pub(crate) fn finish(&mut self) -> Result<(), NoRoom> {
+        match self.counted.place {
+            Some(_) => self.counted.finish_in(&mut self.memory.state.lock()),
+            None => Ok(()),
+        }
+    }
 
     /// Frees the memory of the request, which was answered.
     pub(crate) fn free(&mut self) {
-        if self.bytes > 0 {
-            let memory = Arc::clone(&self.memory);
-            let mut state = memory.state.lock();
+        if self.counted.bytes > 0 {
+            let mut state = self.memory.state.lock();
             // An error says that the bytes are free already.
-            let _ = self.finish_in(&mut state);
-            state.used -= std::mem::take(&mut self.bytes);
+            let _ = self.counted.finish_in(&mut state);
+            state.used -= std::mem::take(&mut self.counted.bytes);
         }
     }
 
     /// Waits until the request must give way to others.
     pub(crate) async fn wait_to_give_way(&self) {
-        match self.place {
+        match self.counted.place {
             Some(_) => self.gives_way.notified().await,
             // Nothing of it counts, so there is nothing to give.
             None => std::future::pending().await,

@@ -14,7 +14,6 @@ use crate::{
         kind::{Kind, NewMetadata},
         shell::Coordinators,
     },
-    partition::partitions::Partitions,
     storage::logs::Logs,
 };
 
@@ -22,7 +21,7 @@ pub(crate) type ShareStates = Coordinators<ShareKind>;
 
 pub struct ShareKind {
     config: ShareConfig,
-    partitions: Arc<Partitions>,
+    logs: Logs,
     /// Where the latest snapshots of all states begin, by partition.
     snapshots: Lock<SortedMap<i32, Offset>>,
 }
@@ -31,7 +30,7 @@ impl ShareKind {
     pub(crate) fn new(logs: &Logs) -> Self {
         ShareKind {
             config: logs.context.config.config.share.clone(),
-            partitions: Arc::clone(&logs.partitions),
+            logs: logs.clone(),
             snapshots: Lock::default(),
         }
     }
@@ -57,25 +56,24 @@ impl Kind for ShareKind {
     }
 
     fn perform(&self, index: i32, step: Pruning) {
-        let Some(partition) = self.partitions.find(SHARE_TOPIC, index) else { return };
+        let Some(partition) = self.logs.partitions.find(SHARE_TOPIC, index) else { return };
         if step == Pruning::Begin {
             let end = partition.log().end_offset();
             self.snapshots.lock().insert(index, end);
             return;
         }
         let Some(offset) = self.snapshots.lock().remove(&index) else { return };
-        let own = Arc::clone(&partition);
-        partition.shared.context.disk_queue.push(async move {
+        self.logs.context.disk_queue.push(async move {
             // A power loss must not take the snapshots and leave the new start.
-            let is_durable = own.flush().await.is_ok();
-            let mut state = own.lock();
+            let is_durable = partition.flush().await.is_ok();
+            let mut state = partition.lock();
             if is_durable
                 && state.leads().is_some()
                 && state.log.advance_start_offset(offset).is_ok()
             {
                 drop(state);
-                own.report_change();
-                own.observe(LogChange::StartMoved { offset });
+                partition.report_change();
+                partition.observe(LogChange::StartMoved { offset });
             }
         });
     }

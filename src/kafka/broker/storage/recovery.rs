@@ -101,7 +101,7 @@ impl PartitionOpener {
         let context = &self.logs.context;
         let config = &context.config;
         let dir = id.to_string();
-        set_stray_aside(context, config.broker_id, &id, topic_id).await?;
+        set_stray_aside(context, &id, topic_id).await?;
         let is_new = context.disk.list(&dir).is_err();
         let files = &self.logs.checkpoints.found;
         let current = self.logs.context.current_config.get();

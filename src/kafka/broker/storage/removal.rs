@@ -59,7 +59,6 @@ pub(crate) fn remove_partition(
 /// Renames the partition's directory if it belongs to another topic, which was deleted while this broker was down.
 pub(crate) async fn set_stray_aside(
     context: &Context,
-    node: BrokerId,
     id: &TopicPartition,
     topic: Uuid,
 ) -> Result<(), LogError> {
@@ -70,7 +69,8 @@ pub(crate) async fn set_stray_aside(
         LogError::Io { action: "identify", path, source }
     })?;
     let Some(other) = found.filter(|found| *found != topic) else { return Ok(()) };
-    tracing::warn!(broker = node.0, partition = %id, %other, "stray directory moved aside");
+    let broker = context.config.broker_id.0;
+    tracing::warn!(broker, partition = %id, %other, "stray directory moved aside");
     reached!("broker: sets the log of a topic aside that was made again");
     move_dir(context, &dir, &free_name(context, id, other, STRAY))?;
     sync_names(&*context.disk).await
