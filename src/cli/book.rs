@@ -14,8 +14,13 @@ use super::{args::Book, exit::Exit, streams::Streams};
 const CHINESE: &str = "chinese.toml";
 
 /// Where a page in one language finds the other one.
-const ENGLISH: (&str, &str) = ("中文", "zh/");
-const IN_CHINESE: (&str, &str) = ("English", "../");
+struct OtherLanguage {
+    name: &'static str,
+    folder: &'static str,
+}
+
+const TO_CHINESE: OtherLanguage = OtherLanguage { name: "中文", folder: "zh/" };
+const TO_ENGLISH: OtherLanguage = OtherLanguage { name: "English", folder: "../" };
 
 #[allow(clippy::disallowed_methods, reason = "the user's folder, outside any trial")]
 pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
@@ -40,8 +45,8 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
     for (index, lesson) in lessons.iter().enumerate() {
         let ran = run_all(&lesson.scenario, None);
         let next = files.get(index + 1).map(String::as_str);
-        write(&args.dir, lesson, &ran, ENGLISH, next, None)?;
-        write(&zh, lesson, &ran, IN_CHINESE, next, Some(&chinese))?;
+        write(&args.dir, lesson, &ran, TO_CHINESE, next, None)?;
+        write(&zh, lesson, &ran, TO_ENGLISH, next, Some(&chinese))?;
         streams.print(&format!("{}  {}\n", files[index], lesson.scenario.title))?;
     }
     let entries = lessons.iter().zip(&files).map(|(Loaded { scenario, .. }, file)| Entry {
@@ -50,10 +55,10 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
         file,
     });
     let entries: Vec<_> = entries.collect();
-    for (dir, (name, other), language) in
-        [(&args.dir, ENGLISH, None), (&zh, IN_CHINESE, Some(&chinese))]
+    for (dir, other, language) in [(&args.dir, TO_CHINESE, None), (&zh, TO_ENGLISH, Some(&chinese))]
     {
-        let beside = Link { text: name, address: &format!("{other}index.html"), is_next: false };
+        let address = format!("{}index.html", other.folder);
+        let beside = Link { text: other.name, address: &address, is_next: false };
         scenarios::write(&dir.join("index.html"), &contents(&entries, &[beside], language))?;
     }
     for text in chinese.missing() {
@@ -75,15 +80,15 @@ fn write(
     dir: &Path,
     lesson: &Loaded,
     ran: &[Ran],
-    (name, other): (&str, &str),
+    other: OtherLanguage,
     next: Option<&str>,
     language: Option<&Catalogue>,
 ) -> anyhow::Result<()> {
     let file = file_of(&lesson.origin);
-    let beside = format!("{other}{file}");
+    let beside = format!("{}{file}", other.folder);
     let mut links = vec![Link { text: "All lessons", address: "index.html", is_next: false }];
     links.extend(next.map(|address| Link { text: "Next lesson", address, is_next: true }));
-    links.push(Link { text: name, address: &beside, is_next: false });
+    links.push(Link { text: other.name, address: &beside, is_next: false });
     let html = page(&lesson.scenario, &lesson.origin, ran, &links, language);
     scenarios::write(&dir.join(file), &html)
 }

@@ -136,20 +136,21 @@ fn describe(
         .with_topic_id(topic.id)
         .with_is_internal(is_internal(topic.name.as_str()))
         .with_partitions(
-            partitions.map(|partition| describe_partition(services, partition)).collect(),
+            partitions.map(|(index, image)| describe_partition(services, *index, image)).collect(),
         )
         .with_topic_authorized_operations(operations::on_topic(call, topic.name.as_str()))
 }
 
 fn describe_partition(
     services: &Services,
-    (index, image): (&i32, &Arc<PartitionImage>),
+    index: i32,
+    image: &PartitionImage,
 ) -> DescribeTopicPartitionsResponsePartition {
     let wire = |ids: &[BrokerId]| ids.iter().map(|id| WireBrokerId(id.0)).collect::<Vec<_>>();
     let leader = services.metadata.leader_for_clients(image).unwrap_or(BrokerId::NONE);
     DescribeTopicPartitionsResponsePartition::default()
         .with_offline_replicas(wire(&services.metadata.offline_replicas(image)))
-        .with_partition_index(*index)
+        .with_partition_index(index)
         .with_leader_id(WireBrokerId(leader.0))
         .with_leader_epoch(image.leader_epoch.0)
         .with_replica_nodes(wire(&image.replicas))

@@ -111,10 +111,10 @@ impl ShareStates {
         &self,
         operations: &[(ShareKey, StateOperation)],
     ) -> Vec<StateResult> {
-        join_all(operations.iter().map(|operation| async {
-            let key = coordinator_key(&operation.0);
-            let answer = self.ask(&key, |coordinator, now, token, effects| {
-                coordinator.handle(now, token, operation.clone(), effects);
+        join_all(operations.iter().map(|(key, operation)| async {
+            let id = coordinator_key(key);
+            let answer = self.ask(&id, |coordinator, now, token, effects| {
+                coordinator.handle(now, token, key.clone(), operation.clone(), effects);
             });
             answer.await.unwrap_or_else(|| Err(ResponseError::NotCoordinator.into()))
         }))

@@ -48,7 +48,8 @@ impl Led {
     /// Begins to load a share partition.
     pub(crate) fn load(
         key: ShareKey,
-        (partition, epoch): (Arc<Partition>, LeaderEpoch),
+        partition: Arc<Partition>,
+        epoch: LeaderEpoch,
         persister: Arc<Persister>,
         errands: &Errands,
     ) -> Arc<Self> {

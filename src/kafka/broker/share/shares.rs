@@ -66,7 +66,7 @@ impl Shares {
         if let Some(led) = own.get(&place).filter(|led| !led.is_over()) {
             return Ok(Arc::clone(led));
         }
-        let led = Led::load(key, (partition, epoch), Arc::clone(&self.persister), &self.errands);
+        let led = Led::load(key, partition, epoch, Arc::clone(&self.persister), &self.errands);
         // A group that always has a session would keep the logs of deleted topics open.
         own.retain(|_, led| !led.partition.is_retired());
         own.insert(place, Arc::clone(&led));

@@ -23,7 +23,8 @@ const METADATA_BATCH_BYTES: u32 = 1 << 30;
 fn options(
     clock: &dyn Clock,
     shutdown: Shutdown,
-    (node, config): (&NodeConfig, &BrokerConfig),
+    node: &NodeConfig,
+    config: &BrokerConfig,
     files: &CheckpointFiles,
     id: &TopicPartition,
 ) -> OpenOptions {
@@ -61,8 +62,7 @@ pub(crate) async fn open_metadata_log(
         ..config.config.topic_defaults.clone()
     });
     // `.kafka_cleanshutdown` is about the other logs: a process may write it that left them closed.
-    let settings = (config, &config.config);
-    let options = options(&*env.clock, Shutdown::Unclean, settings, files, &id);
+    let options = options(&*env.clock, Shutdown::Unclean, config, &config.config, files, &id);
     let disk = Arc::clone(&env.disk);
     let (log, recovery) = Log::open(disk, &id.to_string(), topic, &options).await?;
     warn_of_cut(config.broker_id, &id, &recovery);
@@ -105,8 +105,8 @@ impl PartitionOpener {
         let is_new = context.disk.list(&dir).is_err();
         let files = &self.logs.checkpoints.found;
         let current = self.logs.context.current_config.get();
-        let settings = (&**config, &*current);
-        let mut options = options(&*context.clock, self.last_shutdown, settings, files, &id);
+        let mut options =
+            options(&*context.clock, self.last_shutdown, config, &current, files, &id);
         if is_new {
             // The checkpoint files may have entries of a deleted topic that had the same name.
             (options.recovery_point, options.log_start) = Default::default();

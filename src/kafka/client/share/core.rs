@@ -204,7 +204,7 @@ impl Core {
                     self.cluster.metadata_mut().request_update();
                     continue;
                 };
-                let records = session.take_records((broker, topic.topic_id), &partition, data);
+                let records = session.take_records(broker, topic.topic_id, &partition, data);
                 if !records.is_empty() {
                     self.buffer.push_back(records);
                     self.wants_records = false;

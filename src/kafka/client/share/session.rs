@@ -145,7 +145,8 @@ impl Session {
     /// batches that cannot be read are rejected.
     pub(super) fn take_records(
         &mut self,
-        (broker, topic): (BrokerId, Uuid),
+        broker: BrokerId,
+        topic: Uuid,
         partition: &TopicPartition,
         data: PartitionData,
     ) -> Vec<ShareRecord> {

@@ -118,7 +118,8 @@ impl ShareCoordinator {
         &mut self,
         now: Now,
         request: RequestToken,
-        (key, operation): (ShareKey, StateOperation),
+        key: ShareKey,
+        operation: StateOperation,
         effects: &mut Effects<Self>,
     ) {
         match self.decide(now, &key, operation) {

@@ -235,7 +235,7 @@ impl Store {
 
     fn ask(&mut self, operation: StateOperation) -> Result<ShareState, ResponseError> {
         let mut effects = Vec::new();
-        self.coordinator.handle(Self::NOW, RequestToken(0), (key(), operation), &mut effects);
+        self.coordinator.handle(Self::NOW, RequestToken(0), key(), operation, &mut effects);
         self.carry_out(effects).unwrap().map_err(|refusal| refusal.error)
     }
 }
