@@ -70,7 +70,7 @@ pub fn node(address: &Address, pairs: Pairs) -> NodeConfig {
             partitions: vec![vec![id], vec![id]],
             config: Vec::new(),
         }],
-        config: BrokerConfig::from_settings(&settings).unwrap(),
+        broker: BrokerConfig::from_settings(&settings).unwrap(),
         share_groups: Default::default(),
         security: None,
         behaviour: Behaviour::default(),

@@ -300,7 +300,7 @@ async fn start(
         one_process: args.only.is_none(),
         topics: Vec::new(),
         share_groups: Default::default(),
-        config: config.clone(),
+        broker: config.clone(),
         security: Some(Arc::new(security)),
         behaviour: Behaviour::default(),
     };

@@ -54,7 +54,8 @@ pub struct NodeConfig {
     pub topics: Vec<InitialTopic>,
     /// The share groups of a trial, with the settings that they have from the beginning.
     pub share_groups: SortedMap<String, Vec<(String, String)>>,
-    pub config: BrokerConfig,
+    /// The settings of `server.properties`.
+    pub broker: BrokerConfig,
     /// `None` in trials, whose clients may do everything.
     pub security: Option<Arc<Security>>,
     /// Historical behaviour of Kafka to bring back.

@@ -18,7 +18,7 @@ pub struct CurrentConfig {
 /// Returns this broker's settings, with the changes since its start.
 pub(crate) fn broker_layers<'a>(config: &'a NodeConfig, image: &'a Image) -> BrokerLayers<'a> {
     BrokerLayers {
-        file: &config.config.settings,
+        file: &config.broker.settings,
         listener: config.client_listener().0,
         all: image.broker_config(""),
         own: image.broker_config(&config.broker_id.to_string()),
@@ -27,7 +27,7 @@ pub(crate) fn broker_layers<'a>(config: &'a NodeConfig, image: &'a Image) -> Bro
 
 impl CurrentConfig {
     pub(crate) fn new(node: &Arc<NodeConfig>) -> Self {
-        let now = Lock::new(Arc::new(node.config.clone()));
+        let now = Lock::new(Arc::new(node.broker.clone()));
         CurrentConfig { node: Arc::clone(node), now, changed: Notify::new() }
     }
 
@@ -53,7 +53,7 @@ impl Subscriber for CurrentConfig {
             let settings = broker_layers(&self.node, &change.after).now();
             match BrokerConfig::from_settings(&settings) {
                 Ok(mut config) => {
-                    config.connection_files = self.node.config.connection_files;
+                    config.connection_files = self.node.broker.connection_files;
                     *self.now.lock() = Arc::new(config);
                     self.changed.notify_waiters();
                 }

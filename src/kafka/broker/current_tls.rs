@@ -22,7 +22,7 @@ impl CurrentTls {
     pub(crate) fn new(node: &Arc<NodeConfig>) -> Result<Option<Self>, String> {
         let maker = node.security.as_ref().and_then(|security| security.tls.clone());
         let Some(maker) = maker else { return Ok(None) };
-        let now = Lock::new(Arc::new(maker.make(&node.config.settings)?));
+        let now = Lock::new(Arc::new(maker.make(&node.broker.settings)?));
         Ok(Some(CurrentTls { node: Arc::clone(node), maker, now }))
     }
 

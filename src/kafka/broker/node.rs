@@ -149,7 +149,7 @@ impl Node {
         if let Some((id, contents)) = prepared.newest_snapshot()? {
             metadata.load_snapshot(runtime.now(), id, contents);
         }
-        resume_removals(&basis.context, config.config.topic_defaults.file_delete_delay);
+        resume_removals(&basis.context, config.broker.topic_defaults.file_delete_delay);
         let network = &*env.network;
         let (listener, node_listener) = match config.node_listeners.get(&config.broker_id) {
             Some(address) => (None, Some(listen(network, address).await?)),
@@ -383,7 +383,7 @@ impl Basis {
             isr_changes: Arc::new(IsrChanges::default()),
             quotas: Arc::new(ReplicationQuotas::new(
                 context.config.broker_id,
-                &context.config.config.settings,
+                &context.config.broker.settings,
             )),
         };
         let logs = Logs { context: context.clone(), partitions, checkpoints };
@@ -413,7 +413,7 @@ impl Basis {
         let connector = self.connector.clone();
         let persister = Persister::new(context.clone(), states, Arc::clone(&forwarding), connector);
         let sessions =
-            SessionCache::new(Limits::of(&config.config), env.rng.stream("fetch-session-ids"));
+            SessionCache::new(Limits::of(&config.broker), env.rng.stream("fetch-session-ids"));
         let services = Services {
             context: context.clone(),
             tls: self.tls.clone(),
@@ -426,7 +426,7 @@ impl Basis {
             producer_ids,
             quorum: self.quorum.clone(),
             forwarding,
-            quotas: Arc::new(ClientQuotas::new(&config.config.settings)),
+            quotas: Arc::new(ClientQuotas::new(&config.broker.settings)),
             offered: table::offered_by(config),
             answer_forwarded: dispatch::answer_forwarded,
         };
@@ -456,7 +456,7 @@ impl Basis {
             forwarding: Arc::clone(&services.forwarding),
             producer_ids: Arc::clone(&services.producer_ids),
             registration: Arc::clone(&self.registration),
-            channel: channels.open("forwarding", self.context.config.config.request_timeout),
+            channel: channels.open("forwarding", self.context.config.broker.request_timeout),
             orders,
         };
         self.context.tasks.spawn("forwarding", Box::pin(task.run()));
@@ -556,7 +556,7 @@ impl Storage {
     }
 
     fn isr_checks(&self, basis: &Basis, channels: &ControllerChannels) -> IsrChecks {
-        let timeout = basis.context.config.config.request_timeout;
+        let timeout = basis.context.config.broker.request_timeout;
         let alter_partition = AlterPartitionTask {
             logs: self.logs.clone(),
             changes: Arc::clone(&self.shared.isr_changes),

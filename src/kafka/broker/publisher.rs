@@ -56,7 +56,7 @@ impl Publisher {
 
     fn write_due_snapshot(&self) {
         let now = self.context.now();
-        let config = &self.context.config.config.metadata_log;
+        let config = &self.context.config.broker.metadata_log;
         let has_topics = !self.context.config.topics.is_empty();
         if let Some(due) = self.context.metadata.due_snapshot(now, config, has_topics) {
             let id = OffsetAndEpoch::new(due.end, due.epoch);

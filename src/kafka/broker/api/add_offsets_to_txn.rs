@@ -19,7 +19,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
         return call.answer(&failure(code));
     }
     // The client finds the group's coordinator next, which creates the topic if there is none.
-    let partitions = services.config.config.offsets_topic_partitions;
+    let partitions = services.config.broker.offsets_topic_partitions;
     let partition = services.groups.index_of(&body.group_id);
     let partition = partition.unwrap_or_else(|| partition_of_key(&body.group_id, partitions));
     let id = body.transactional_id.clone();

@@ -12,7 +12,7 @@ const DISABLED_CODE_SINCE: i16 = 3;
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let mut request: DeleteTopicsRequest = call.request_to_keep()?;
-    if !services.config.config.delete_topics {
+    if !services.config.broker.delete_topics {
         return call.answer(&disabled(request, call.version()));
     }
     let denied = take_denied(services, call, &mut request);

@@ -99,7 +99,7 @@ fn settings(
 /// Returns the broker's settings, with its id and its addresses, which `NodeConfig` has in fields of their own.
 fn with_place(services: &Services) -> Settings {
     let node = &services.config;
-    let mut settings = node.config.settings.clone();
+    let mut settings = node.broker.settings.clone();
     let id = node.broker_id.to_string();
     let (listener, _) = node.client_listener();
     let here = node.brokers.iter().find(|broker| broker.id == node.broker_id);

@@ -31,7 +31,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
         return call.answer(&DescribeTopicPartitionsResponse::default().with_topics(topics));
     };
     let asked = usize::try_from(request.response_partition_limit).unwrap_or_default();
-    let limit = asked.min(services.config.config.max_request_partitions).max(1);
+    let limit = asked.min(services.config.broker.max_request_partitions).max(1);
     call.answer(&page(services, call, &image, &wanted, limit))
 }
 

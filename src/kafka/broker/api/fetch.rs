@@ -118,13 +118,13 @@ fn client(services: &Services, request: &FetchRequest, version: i16) -> Reader {
     if version < FOLLOWERS_READ_SINCE {
         return Reader::Client { from: ReadFrom::Leader, rack: String::new(), isolation };
     }
-    let is_rack_aware = services.config.config.replication.rack_aware_reads;
+    let is_rack_aware = services.config.broker.replication.rack_aware_reads;
     let rack = if is_rack_aware { request.rack_id.to_string() } else { String::new() };
     Reader::Client { from: ReadFrom::AnyReplica, rack, isolation }
 }
 
 fn limits(services: &Services, call: &Call<'_>, request: &FetchRequest) -> Limits {
-    let most = services.config.config.fetch_max_bytes.min(call.most_to_fetch());
+    let most = services.config.broker.fetch_max_bytes.min(call.most_to_fetch());
     let max_bytes = usize::try_from(request.max_bytes).unwrap_or_default().min(most);
     let min_bytes = usize::try_from(request.min_bytes).unwrap_or_default().min(max_bytes);
     let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or_default());

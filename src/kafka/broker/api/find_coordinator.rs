@@ -68,7 +68,7 @@ fn find(services: &Services, call: &Call<'_>, key_type: i8, key: StrBytes) -> Co
         _ => return failure(ResponseError::InvalidRequest, "there are no such coordinators"),
     };
     let Some(leader) = coordinator else {
-        services.forwarding.create_on_demand(topic, &services.config.config);
+        services.forwarding.create_on_demand(topic, &services.config.broker);
         return failure(ResponseError::CoordinatorNotAvailable, missing);
     };
     let Some(endpoint) = services.metadata.endpoint(leader) else {

@@ -147,13 +147,13 @@ fn by_name(
     if check_topic_name(name).is_err() {
         return (Place::Missing, missing(ResponseError::InvalidTopicException));
     }
-    if may_create && services.config.config.auto_create_topics {
+    if may_create && services.config.broker.auto_create_topics {
         let may_create_all = call.access.allows(Operation::Create, Resource::Cluster);
         let allowed = call.check(Operation::Create, Resource::Topic(name));
         if let (false, Err(code)) = (may_create_all, allowed) {
             return (Place::MayNotCreate, missing(code));
         }
-        services.forwarding.create_on_demand(name, &services.config.config);
+        services.forwarding.create_on_demand(name, &services.config.broker);
     }
     // Also for a topic on order: the client asks again, as with Kafka's AutoTopicCreationManager.
     (Place::Missing, missing(ResponseError::UnknownTopicOrPartition))

@@ -155,7 +155,7 @@ async fn verify(
     let id = request.transactional_id.as_ref();
     let id = id.ok_or(ResponseError::TransactionalIdAuthorizationFailed)?;
     call.check(Operation::Write, Resource::TransactionalId(id))?;
-    let settings = &services.config.config.transactions;
+    let settings = &services.config.broker.transactions;
     let deadline = services.context.now() + settings.add_partitions_timeout;
     loop {
         let verified = services.verification.verify(id, producer, &partitions, client).await;

@@ -125,7 +125,7 @@ impl Write {
         let written = partition.append(&batch, self.origin, RequiredAcks::All).await;
         let written = written.map_err(|error| error.code())?;
         let mut state = Ok(AcksState::Waiting);
-        let timeout = services.config.config.request_timeout;
+        let timeout = services.config.broker.request_timeout;
         wait_on(&services.context, timeout, std::slice::from_ref(&partition), || {
             state = partition.check_acks(&written);
             state != Ok(AcksState::Waiting)

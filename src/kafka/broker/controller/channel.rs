@@ -52,7 +52,7 @@ impl ControllerChannels {
 
     /// Opens a channel to a broker at `address`, or within this node.
     pub(crate) fn open_to_broker(&self, broker: BrokerId, address: Address) -> BrokerChannel {
-        let timeout = self.context.config.config.request_timeout;
+        let timeout = self.context.config.broker.request_timeout;
         let is_here = broker == self.context.config.broker_id;
         let peer = (!is_here).then(|| self.connector.peer(address, timeout));
         BrokerChannel { channels: self.clone(), peer, correlation: 0 }
@@ -95,7 +95,7 @@ impl BrokerChannel {
         let config = &self.channels.context.config;
         let client_id = format!("broker-{}", config.broker_id);
         let frame = encode_request(self.correlation, &client_id, version, request)?.freeze();
-        let answer = self.channels.ask_here(frame, config.config.request_timeout).await?;
+        let answer = self.channels.ask_here(frame, config.broker.request_timeout).await?;
         Ok(decode_response(answer, self.correlation, version)?)
     }
 }

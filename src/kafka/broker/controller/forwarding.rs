@@ -194,7 +194,7 @@ impl ForwardingTask {
             .with_num_partitions(topic.partitions)
             .with_replication_factor(topic.replication_factor)
             .with_configs(topic.config.iter().map(config).collect());
-        let timeout = self.context.config.config.request_timeout;
+        let timeout = self.context.config.broker.request_timeout;
         let request = CreateTopicsRequest::default()
             .with_topics(vec![wanted])
             .with_timeout_ms(i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX));

@@ -91,7 +91,7 @@ impl Registration {
     /// Moves this broker's leaderships to others, as far as the controller helps.
     pub(crate) async fn shut_down(&self, context: &Context) {
         let config = &context.config;
-        if !self.running.get() || !config.config.controlled_shutdown {
+        if !self.running.get() || !config.broker.controlled_shutdown {
             return;
         }
         self.wants_to_stop.set(true);
@@ -165,7 +165,7 @@ impl RegistrationTask {
     ) -> Self {
         let context = channels.context.clone();
         RegistrationTask {
-            channel: channels.open("lifecycle", context.config.config.broker_session_timeout / 2),
+            channel: channels.open("lifecycle", context.config.broker.broker_session_timeout / 2),
             state: BrokerState::Starting,
             is_registered: false,
             previous_epoch,
@@ -208,7 +208,7 @@ impl RegistrationTask {
             true => self.send_heartbeat().await,
             false => self.register().await,
         };
-        let timeout = self.context.config.config.broker_session_timeout;
+        let timeout = self.context.config.broker.broker_session_timeout;
         let now = self.context.now();
         match answered {
             Ok(pause) => {
@@ -236,7 +236,7 @@ impl RegistrationTask {
 
     /// Returns how much longer a new process may try to register. Stops the node if that time is over.
     fn time_to_register(&self, silence: Duration, reason: &str) -> Duration {
-        let limit = self.context.config.config.initial_registration_timeout;
+        let limit = self.context.config.broker.initial_registration_timeout;
         if silence >= limit {
             let name = "initial.broker.registration.timeout.ms";
             let limit = limit.as_millis();
@@ -292,7 +292,7 @@ impl RegistrationTask {
 
     /// Goes to the next state if the answer allows it. Returns the pause before the next heartbeat.
     fn proceed(&mut self, answer: &BrokerHeartbeatResponse, is_first_of_stop: bool) -> Duration {
-        let interval = self.context.config.config.broker_heartbeat_interval;
+        let interval = self.context.config.broker.broker_heartbeat_interval;
         match self.state {
             BrokerState::Starting => {
                 if answer.is_caught_up {

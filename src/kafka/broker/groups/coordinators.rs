@@ -33,7 +33,7 @@ pub struct GroupKind {
 
 impl GroupKind {
     pub(crate) fn new(node: &NodeConfig, rng: &Rng) -> Self {
-        let config = &node.config;
+        let config = &node.broker;
         GroupKind {
             config: GroupConfig { policy: node.behaviour.groups, ..GroupConfig::from(config) },
             compression: Compression::from_id(config.offsets_topic_compression).unwrap_or_default(),

@@ -61,7 +61,7 @@ impl ActiveController {
         loaded: Loaded,
         choices: ChaCha8Rng,
     ) -> (Self, Vec<Effect>) {
-        let settings = Arc::new(node.config.clone());
+        let settings = Arc::new(node.broker.clone());
         let config = ControllerConfig {
             policies: node.behaviour.controller,
             one_process: node.one_process,
@@ -95,7 +95,7 @@ impl ActiveController {
         let min_isr = node.security.iter().map(|_| MetadataRecord::Config {
             resource: ConfigResource::Broker(String::new()),
             name: MIN_ISR.into(),
-            value: Some(node.config.settings.text(MIN_ISR).to_owned()),
+            value: Some(node.broker.settings.text(MIN_ISR).to_owned()),
         });
         let mut effects = Vec::new();
         active.core.handle_bootstrap(

@@ -169,8 +169,8 @@ impl Quorum {
 
 /// Returns the core's settings: `controller.quorum.*`.
 pub(super) fn config_of(node: &NodeConfig, directory: Uuid) -> QuorumConfig {
-    let times = &node.config.quorum;
-    let log = &node.config.metadata_log;
+    let times = &node.broker.quorum;
+    let log = &node.broker.metadata_log;
     let key = |&id: &BrokerId| ReplicaKey::new(id, Uuid::nil());
     let voters: Vec<_> = node.voters.iter().map(key).collect();
     let local = ReplicaKey::new(node.broker_id, directory);

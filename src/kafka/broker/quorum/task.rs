@@ -138,7 +138,7 @@ pub(crate) fn spawn(
     for endpoint in voters.filter_map(|id| config.endpoint(*id)) {
         let (queue, requests) = mpsc::unbounded_channel();
         queues.insert(endpoint.id, queue);
-        let timeout = config.config.quorum.request_timeout;
+        let timeout = config.broker.quorum.request_timeout;
         let peer = connector.peer(config.node_address(endpoint), timeout);
         let context = context.clone();
         let quorum = quorum.clone();

@@ -68,7 +68,7 @@ impl Task {
             let next = {
                 let mut log = log.lock();
                 let next =
-                    self.snapshots.next_start(log.size(), now, &context.config.config.metadata_log);
+                    self.snapshots.next_start(log.size(), now, &context.config.broker.metadata_log);
                 let fits = |next: &OffsetAndEpoch| {
                     (log.start_offset()..=log.high_watermark()).contains(&next.offset)
                 };

@@ -81,7 +81,7 @@ impl Assignments {
     /// Runs until the node stops.
     async fn run(&self) {
         let context = &self.channels.context;
-        let mut channel = self.channels.open("assignments", context.config.config.request_timeout);
+        let mut channel = self.channels.open("assignments", context.config.broker.request_timeout);
         let mut pause = PAUSE;
         loop {
             let has_some = !self.state.lock().to_tell.is_empty();

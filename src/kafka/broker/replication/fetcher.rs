@@ -146,7 +146,7 @@ impl Fetcher {
         followed.update(table.changes, table.partitions.values());
         drop(table);
         let Surroundings { context, quotas, .. } = &self.surroundings;
-        let backoff = context.config.config.replication.fetch_backoff;
+        let backoff = context.config.broker.replication.fetch_backoff;
         let is_throttled = |id: &TopicPartition| self.surroundings.is_throttled(id);
         let throttle = quotas.is_set().then_some((&is_throttled as &dyn Fn(&_) -> _, backoff));
         followed.collect(context.now(), self.leader, throttle)
@@ -159,7 +159,7 @@ impl Fetcher {
         let metadata = &context.metadata;
         // Metadata that names a leader has its registration.
         let Some(endpoint) = metadata.endpoint(self.leader) else { return };
-        let timeout = config.config.replication.request_timeout;
+        let timeout = config.broker.replication.request_timeout;
         let mut peer = connector.peer(config.node_address(&endpoint), timeout);
         let mut session = ClientSession::default();
         let mut followed = Followed::default();
@@ -455,7 +455,7 @@ fn answer(data: &PartitionData) -> Answer {
 }
 
 fn fetch_request(to: &Surroundings, ask: SessionRequest) -> FetchRequest {
-    let config = &to.context.config.config;
+    let config = &to.context.config.broker;
     let mut topics: Vec<FetchTopic> = Vec::new();
     for ((topic_id, index), wanted) in ask.changed {
         let partition = FetchPartition::default()

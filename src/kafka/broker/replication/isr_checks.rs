@@ -32,7 +32,7 @@ impl IsrChecks {
         if let Some(task) = task {
             self.upkeep.logs.context.tasks.spawn("alter-partition", Box::pin(task.run()));
             let interval =
-                self.upkeep.logs.context.config.config.replication.high_watermark_interval;
+                self.upkeep.logs.context.config.broker.replication.high_watermark_interval;
             let first = self.upkeep.logs.context.now() + interval;
             self.upkeep.schedule(first, PeriodicTask::CheckpointHighWatermarks);
         }

@@ -96,7 +96,7 @@ pub(crate) struct Server {
 impl Server {
     /// `is_for_nodes` is true for a listener that only other nodes reach.
     pub(crate) fn new(services: Arc<Services>, is_for_nodes: bool) -> Self {
-        let config = &services.config.config;
+        let config = &services.config.broker;
         let limits = (!is_for_nodes).then(|| Arc::clone(&services.current_config));
         let quotas = Arc::new(ConnectionQuotas::new(limits));
         let memory = config.queued_max_request_bytes.unwrap_or(usize::MAX);
@@ -144,9 +144,9 @@ impl Server {
     ) -> Result<Infallible, End> {
         let context = &self.services.context;
         let config = &context.config;
-        let mut reader = FrameReader::new(config.config.socket_request_max_bytes);
+        let mut reader = FrameReader::new(config.broker.socket_request_max_bytes);
         let mut memory = self.memory.share();
-        let mut idle = IdleTimeout::new(context, config.config.connections_max_idle);
+        let mut idle = IdleTimeout::new(context, config.broker.connections_max_idle);
         let mut session = None;
         if let Some(security) = &config.security
             && client.sender == Sender::Client
@@ -278,7 +278,7 @@ impl Server {
             match progress {
                 AuthenticationState::Open => {}
                 AuthenticationState::Proven(proof) => {
-                    reader.limit(self.services.config.config.socket_request_max_bytes);
+                    reader.limit(self.services.config.broker.socket_request_max_bytes);
                     return Ok(proof);
                 }
                 AuthenticationState::Failed(reason) => {

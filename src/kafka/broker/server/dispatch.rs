@@ -92,7 +92,7 @@ fn read<'a>(
 /// Forwards the request to the active controller.
 async fn forward(services: &Services, call: &Call<'_>) -> Answer {
     let request = call.head.frame(&call.body)?.freeze();
-    let deadline = services.context.now() + services.config.config.request_timeout;
+    let deadline = services.context.now() + services.config.broker.request_timeout;
     let who = call.client.requester.clone();
     let answer = tokio::select! {
         biased;

@@ -29,7 +29,7 @@ pub struct ShareKind {
 impl ShareKind {
     pub(crate) fn new(logs: &Logs) -> Self {
         ShareKind {
-            config: logs.context.config.config.share.clone(),
+            config: logs.context.config.broker.share.clone(),
             logs: logs.clone(),
             snapshots: Lock::default(),
         }

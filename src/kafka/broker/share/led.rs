@@ -41,7 +41,7 @@ pub(crate) struct Change {
 /// Returns the settings of a group as they are now.
 pub(crate) fn config_of(context: &Context, group: &GroupId) -> ShareGroupConfig {
     let image = context.metadata.applied_image();
-    context.config.config.share.group.with(image.config(&ConfigResource::Group(group.to_string())))
+    context.config.broker.share.group.with(image.config(&ConfigResource::Group(group.to_string())))
 }
 
 impl Led {

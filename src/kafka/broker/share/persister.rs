@@ -52,7 +52,7 @@ impl Persister {
                 match self.states.coordinator_of(&coordinator_key(&operations[*index].0)) {
                     Some(broker) => by_broker.entry(broker).or_default().push(*index),
                     None => {
-                        self.forwarding.create_on_demand(SHARE_TOPIC, &self.context.config.config)
+                        self.forwarding.create_on_demand(SHARE_TOPIC, &self.context.config.broker)
                     }
                 }
             }
@@ -104,7 +104,7 @@ impl Persister {
     ) -> Option<R::Response> {
         let config = &self.context.config;
         let address = config.node_address(&self.context.metadata.endpoint(broker)?);
-        let timeout = config.config.request_timeout;
+        let timeout = config.broker.request_timeout;
         let peer = {
             let mut peers = self.peers.lock();
             let connect = || Arc::new(self.connector.peer(address.clone(), timeout).into());

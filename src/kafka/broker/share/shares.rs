@@ -35,7 +35,7 @@ impl Shares {
         let context = &persister.context;
         Shares {
             errands: Errands::start(context),
-            sessions: Lock::new(Sessions::new(context.config.config.share.max_sessions)),
+            sessions: Lock::new(Sessions::new(context.config.broker.share.max_sessions)),
             led: Lock::default(),
             persister: Arc::new(persister),
         }

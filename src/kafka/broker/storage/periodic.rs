@@ -33,7 +33,7 @@ pub(crate) struct LogUpkeep {
 impl LogUpkeep {
     /// Schedules the first turn of the tasks that every broker has.
     pub(crate) fn start(self: &Arc<Self>) {
-        let config = &self.logs.context.config.config;
+        let config = &self.logs.context.config.broker;
         let now = self.logs.context.now();
         let delayed = now + config.log_initial_task_delay;
         self.schedule(delayed, PeriodicTask::CheckpointEnds);
@@ -64,7 +64,7 @@ impl LogUpkeep {
 
     /// Does one turn, and schedules the next. With an interval of 0 there is none (`KafkaScheduler.schedule`).
     async fn perform(self: Arc<Self>, task: PeriodicTask) {
-        let config = &self.logs.context.config.config;
+        let config = &self.logs.context.config.broker;
         let interval = match task {
             PeriodicTask::Flush => {
                 self.flush().await;

@@ -53,16 +53,16 @@ pub(crate) async fn open_metadata_log(
         cleanup_policy: CleanupPolicy::Delete,
         retention: None,
         retention_bytes: None,
-        segment_bytes: config.config.metadata_log.segment_bytes,
-        segment_age: config.config.metadata_log.segment_age,
+        segment_bytes: config.broker.metadata_log.segment_bytes,
+        segment_age: config.broker.metadata_log.segment_age,
         max_message_bytes: METADATA_BATCH_BYTES,
         flush_messages: None,
         flush_interval: None,
         log_append_time: false,
-        ..config.config.topic_defaults.clone()
+        ..config.broker.topic_defaults.clone()
     });
     // `.kafka_cleanshutdown` is about the other logs: a process may write it that left them closed.
-    let options = options(&*env.clock, Shutdown::Unclean, config, &config.config, files, &id);
+    let options = options(&*env.clock, Shutdown::Unclean, config, &config.broker, files, &id);
     let disk = Arc::clone(&env.disk);
     let (log, recovery) = Log::open(disk, &id.to_string(), topic, &options).await?;
     warn_of_cut(config.broker_id, &id, &recovery);
@@ -134,7 +134,7 @@ impl PartitionOpener {
 
     /// Returns a replica that knows nothing yet.
     fn new_replica(&self) -> Replica {
-        let config = &self.logs.context.config.config.replication;
+        let config = &self.logs.context.config.broker.replication;
         Replica::new(ReplicaConfig {
             broker: self.logs.context.config.broker_id,
             lag_time_max: config.lag_time_max,

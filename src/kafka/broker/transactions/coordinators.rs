@@ -32,7 +32,7 @@ impl TransactionKind {
         markers: mpsc::UnboundedSender<Marker>,
     ) -> Self {
         TransactionKind {
-            config: context.config.config.transactions.clone(),
+            config: context.config.broker.transactions.clone(),
             policy: context.config.behaviour.transactions,
             context,
             producer_ids,

@@ -65,7 +65,7 @@ pub(super) fn node() -> NodeConfig {
             partitions: vec![vec![BrokerId(1)], vec![BrokerId(1)]],
             config: Vec::new(),
         }],
-        config: config(pairs),
+        broker: config(pairs),
         share_groups: Default::default(),
         security: None,
         behaviour: Behaviour::default(),

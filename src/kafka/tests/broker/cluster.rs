@@ -16,9 +16,9 @@ pub(super) struct Shape {
 
 /// Adds to a node's settings.
 pub(super) fn set(node: &mut NodeConfig, pairs: &[(&str, &str)]) {
-    let mut settings = node.config.settings.clone();
+    let mut settings = node.broker.settings.clone();
     pairs.iter().for_each(|(name, value)| settings.set(name, value).unwrap());
-    node.config = BrokerConfig::from_settings(&settings).unwrap();
+    node.broker = BrokerConfig::from_settings(&settings).unwrap();
 }
 
 impl Shape {

@@ -41,7 +41,7 @@ async fn consume(wire: &mut Wire) -> Vec<(i64, u8, Option<u8>)> {
 /// Makes segments of two records.
 fn compacted(node: &mut NodeConfig) {
     // Disks are slow in these tests, which also delays the controller's records.
-    node.config.broker_session_timeout = Duration::from_secs(30);
+    node.broker.broker_session_timeout = Duration::from_secs(30);
     node.topics[0].config = vec![
         setting("cleanup.policy", "compact"),
         setting("segment.bytes", "150"),
@@ -90,7 +90,7 @@ fn a_consumer_finds_the_last_value_of_each_key() {
 /// `t` is on both brokers, and the first one that returns leads it.
 fn compacted_on_both(node: &mut NodeConfig) {
     compacted(node);
-    node.config.broker_session_timeout = Duration::from_secs(2);
+    node.broker.broker_session_timeout = Duration::from_secs(2);
     node.topics[0].partitions = vec![vec![BrokerId(2), BrokerId(1)]];
     node.topics[0].config.push(setting("unclean.leader.election.enable", "true"));
 }
@@ -168,7 +168,7 @@ fn small_offsets_topic(node: &mut NodeConfig) {
         ("offsets.topic.compression.codec", "1"),
         ("log.cleaner.delete.retention.ms", "0"),
     ];
-    node.config = config(pairs);
+    node.broker = config(pairs);
 }
 
 async fn commit(wire: &mut Wire, partition: i32, offset: i64) {

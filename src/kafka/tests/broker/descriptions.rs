@@ -135,7 +135,7 @@ fn topics_that_are_not_there_and_cursors_that_cannot_be_are_refused() {
 #[test]
 fn the_brokers_own_limit_on_partitions_beats_the_clients() {
     let one = |node: &mut NodeConfig| {
-        node.config = config([("max.request.partition.size.limit", "1")]);
+        node.broker = config([("max.request.partition.size.limit", "1")]);
     };
     with_a_changed(one, |_, _, mut wire| async move {
         let answer = wire.ask(0, &page(&["t"], 100, None)).await;

@@ -120,7 +120,7 @@ fn requests_that_do_not_fit_their_session_are_refused_by_kafkas_codes() {
 
 #[test]
 fn a_followers_fetch_takes_the_only_slot_from_a_client() {
-    let one_slot = |node: &mut NodeConfig| node.config.max_fetch_sessions = 1;
+    let one_slot = |node: &mut NodeConfig| node.broker.max_fetch_sessions = 1;
     with_a_changed(one_slot, |_, _, mut wire| async move {
         let id = id_of(&mut wire, "t").await;
         for version in [12, 17] {

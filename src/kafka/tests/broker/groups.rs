@@ -215,8 +215,8 @@ fn a_broker_that_does_not_coordinate_a_group_says_so() {
 #[test]
 fn offsets_of_a_group_nobody_uses_expire_and_do_not_come_back() {
     let soon = |node: &mut NodeConfig| {
-        node.config.offsets_retention = Duration::from_secs(3600);
-        node.config.offsets_retention_check_interval = Duration::from_secs(600);
+        node.broker.offsets_retention = Duration::from_secs(3600);
+        node.broker.offsets_retention_check_interval = Duration::from_secs(600);
     };
     with_a_changed(soon, move |world, env, mut wire| async move {
         let member = join(&mut wire, &env).await;

@@ -38,7 +38,7 @@ impl Replicas {
     fn config(&self, id: i32) -> NodeConfig {
         let own = [("replica.lag.time.max.ms", "4000"), ("offsets.topic.num.partitions", "1")];
         let mut node = node_among(id, 3);
-        node.config = config(own.into_iter().chain(self.settings.iter().copied()));
+        node.broker = config(own.into_iter().chain(self.settings.iter().copied()));
         node.brokers.iter_mut().for_each(|broker| broker.rack = Some(format!("r{}", broker.id)));
         node.topics[0].partitions = vec![vec![BrokerId(2), BrokerId(3), BrokerId(1)]];
         node.topics[0].config =

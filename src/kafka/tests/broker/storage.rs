@@ -5,8 +5,8 @@ use super::*;
 /// Looks every second for logs that have not been synced for 10 ms.
 fn sync_soon(node: &mut NodeConfig) {
     node.topics[0].config = vec![setting("flush.ms", "10")];
-    node.config.log_initial_task_delay = Duration::ZERO;
-    node.config.flush_check_interval = Duration::from_secs(1);
+    node.broker.log_initial_task_delay = Duration::ZERO;
+    node.broker.flush_check_interval = Duration::from_secs(1);
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn flush_ms_counts_when_the_broker_looks() {
     });
     let never_again = |node: &mut NodeConfig| {
         sync_soon(node);
-        node.config.flush_check_interval = Duration::MAX;
+        node.broker.flush_check_interval = Duration::MAX;
     };
     beside_a_broker(LONG, never_again, |world, env| async move {
         assert_eq!(durable_bytes(&world, &env).await, 0);

@@ -104,7 +104,7 @@ fn topics_are_made_and_deleted_in_every_version() {
 
 #[test]
 fn a_broker_that_forbids_deletion_says_so() {
-    let forbid = |node: &mut NodeConfig| node.config.delete_topics = false;
+    let forbid = |node: &mut NodeConfig| node.broker.delete_topics = false;
     with_a_changed(forbid, |_, _, mut wire| async move {
         let disabled = ResponseError::TopicDeletionDisabled.code();
         assert_eq!(delete_code(&mut wire, &[(Some("t"), Uuid::nil())]).await, [disabled]);

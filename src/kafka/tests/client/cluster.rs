@@ -10,7 +10,7 @@ use crate::broker::bench::{Deaf, PORT, config, node_among};
 
 fn broker(id: i32) -> NodeConfig {
     let mut node = node_among(id, 2);
-    node.config =
+    node.broker =
         config([("offsets.topic.replication.factor", "1"), ("offsets.topic.num.partitions", "1")]);
     node.topics[0].partitions = [1, 2, 1, 2].map(|leader| vec![BrokerId(leader)]).to_vec();
     node

@@ -123,7 +123,7 @@ pub(crate) fn add_brokers(
             controllers: controllers.clone(),
             voters: voters.clone(),
             topics: placement.topics.clone(),
-            config: config.clone(),
+            broker: config.clone(),
             share_groups: plan.share_groups().collect(),
             security: None,
             behaviour: plan.behaviour,
