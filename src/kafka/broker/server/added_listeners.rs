@@ -48,13 +48,12 @@ impl AddedListeners {
 
     /// Serves their connections, and opens and closes them as the settings change.
     pub(crate) async fn serve(&mut self, sender: Sender) -> Infallible {
-        let services = Arc::clone(&self.services);
+        let context = self.services.context.clone();
         loop {
-            let mut changed = pin!(services.current_config.changed());
+            let mut changed = pin!(context.current_config.changed());
             self.update().await;
             while !self.open.is_empty() {
-                let accepts =
-                    self.open.iter_mut().map(|added| Box::pin(added.accept(&services.context)));
+                let accepts = self.open.iter_mut().map(|added| Box::pin(added.accept(&context)));
                 let (accepted, index) = tokio::select! {
                     biased;
                     () = &mut changed => break,

@@ -63,14 +63,13 @@ impl Shares {
         let place = (key.topic, key.partition);
         let mut all = self.led.lock();
         let own = all.entry(group.clone()).or_default();
-        if let Some(led) = own.get(&place).filter(|led| !led.is_over()) {
-            return Ok(Arc::clone(led));
+        if own.get(&place).is_none_or(|led| led.is_over()) {
+            let led = Led::load(key, partition, epoch, Arc::clone(&self.persister), &self.errands);
+            // A group that always has a session would keep the logs of deleted topics open.
+            own.retain(|_, led| !led.partition.is_retired());
+            own.insert(place, led);
         }
-        let led = Led::load(key, partition, epoch, Arc::clone(&self.persister), &self.errands);
-        // A group that always has a session would keep the logs of deleted topics open.
-        own.retain(|_, led| !led.partition.is_retired());
-        own.insert(place, Arc::clone(&led));
-        Ok(led)
+        Ok(Arc::clone(&own[&place]))
     }
 
     /// Takes a member's acknowledgements, and returns the result for each partition once they are stored.
