@@ -37,12 +37,11 @@ impl Readiness {
     pub fn awaited(&self) -> Vec<BrokerId> {
         let config = &self.context.config;
         let image = self.context.metadata.applied_image();
-        let matters = |id: &BrokerId| config.one_process || *id == config.broker_id;
-        self.fenced_in(&image).filter(matters).collect()
+        self.fenced_in(&image).filter(|id| config.one_process || *id == config.broker_id).collect()
     }
 
     fn fenced_in(&self, image: &Image) -> impl Iterator<Item = BrokerId> {
-        let is_fenced = |id: &BrokerId| image.broker(*id).is_none_or(|broker| broker.fenced);
-        self.context.config.brokers.iter().map(|broker| broker.id).filter(is_fenced)
+        let all = self.context.config.brokers.iter().map(|broker| broker.id);
+        all.filter(|id| image.broker(*id).is_none_or(|broker| broker.fenced))
     }
 }

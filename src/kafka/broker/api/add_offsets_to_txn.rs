@@ -10,8 +10,6 @@ pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 4 };
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let body: AddOffsetsToTxnRequest = call.request_to_keep()?;
-    let failure =
-        |code: ResponseError| AddOffsetsToTxnResponse::default().with_error_code(code.code());
     let transaction = Resource::TransactionalId(&body.transactional_id);
     let allowed = call.check(Operation::Write, transaction);
     let group = Resource::Group(&body.group_id);
@@ -33,4 +31,8 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
         _ => failure(ResponseError::NotCoordinator),
     };
     call.answer(&response)
+}
+
+fn failure(code: ResponseError) -> AddOffsetsToTxnResponse {
+    AddOffsetsToTxnResponse::default().with_error_code(code.code())
 }

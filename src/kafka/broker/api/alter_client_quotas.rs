@@ -12,21 +12,20 @@ pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 1 };
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let request: AlterClientQuotasRequest = call.request_to_keep()?;
     if let Err(code) = call.check(Operation::AlterConfigs, Resource::Cluster) {
-        let refuse = |asked: Asked| {
-            let parts = asked.entity.into_iter().map(|part| {
-                EntityData::default()
-                    .with_entity_type(part.entity_type)
-                    .with_entity_name(part.entity_name)
-            });
-            let message = StrBytes::from_static_str("Cluster authorization failed.");
-            EntryData::default()
-                .with_error_code(code.code())
-                .with_error_message(Some(message))
-                .with_entity(parts.collect())
-        };
-        let refused = request.entries.into_iter().map(refuse).collect();
+        let refused = request.entries.into_iter().map(|asked| refuse(asked, code)).collect();
         return call.answer(&AlterClientQuotasResponse::default().with_entries(refused));
     }
     let handle = Controller::handle_alter_client_quotas;
     call.answer(&services.quorum.ask_controller(request, handle).await?)
+}
+
+fn refuse(asked: Asked, code: ResponseError) -> EntryData {
+    let parts = asked.entity.into_iter().map(|part| {
+        EntityData::default().with_entity_type(part.entity_type).with_entity_name(part.entity_name)
+    });
+    let message = StrBytes::from_static_str("Cluster authorization failed.");
+    EntryData::default()
+        .with_error_code(code.code())
+        .with_error_message(Some(message))
+        .with_entity(parts.collect())
 }

@@ -19,7 +19,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
         let known =
             if *directory.path == *own { Ok(()) } else { Err(ResponseError::LogDirNotFound) };
         for topic in directory.topics {
-            let partition = |index: i32| {
+            let partitions = topic.partitions.into_iter().map(|index| {
                 let found = services.find_partition(&topic.name, index).map(|_| ());
                 let found = found.map_err(|code| match code {
                     ResponseError::NotLeaderOrFollower => ResponseError::ReplicaNotAvailable,
@@ -29,8 +29,8 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
                 AlterReplicaLogDirPartitionResult::default()
                     .with_partition_index(index)
                     .with_error_code(code)
-            };
-            let partitions = topic.partitions.into_iter().map(partition).collect();
+            });
+            let partitions = partitions.collect();
             let result =
                 AlterReplicaLogDirTopicResult::default().with_topic_name(topic.name.clone());
             results.push(result.with_partitions(partitions));

@@ -52,7 +52,6 @@ fn matches(filter: &SortedMap<String, Match>, entity: &QuotaEntity) -> bool {
 }
 
 fn filter(components: &[ComponentData]) -> Result<SortedMap<String, Match>, Refusal> {
-    let refuse = |message: String| Err((ResponseError::InvalidRequest, message));
     let mut filter = SortedMap::new();
     for component in components {
         let kind = component.entity_type.to_string();
@@ -69,11 +68,6 @@ fn filter(components: &[ComponentData]) -> Result<SortedMap<String, Match>, Refu
             return Err((ResponseError::UnsupportedVersion, message));
         }
         let name = component._match.as_ref().map(ToString::to_string);
-        let specified = |kind: &str| {
-            refuse(format!(
-                "Request specified MATCH_TYPE_{kind}, but also specified a match string."
-            ))
-        };
         let wanted = match (component.match_type, name) {
             (0, None) => {
                 return refuse(
@@ -82,9 +76,13 @@ fn filter(components: &[ComponentData]) -> Result<SortedMap<String, Match>, Refu
             }
             (0, name) => Match::Exactly(name),
             (1, None) => Match::Exactly(None),
-            (1, Some(_)) => return specified("DEFAULT"),
             (2, None) => Match::Any,
-            (2, Some(_)) => return specified("SPECIFIED"),
+            (number @ (1 | 2), Some(_)) => {
+                let kind = if number == 1 { "DEFAULT" } else { "SPECIFIED" };
+                return refuse(format!(
+                    "Request specified MATCH_TYPE_{kind}, but also specified a match string."
+                ));
+            }
             (other, _) => return refuse(format!("Unknown match type {other}")),
         };
         filter.insert(kind, wanted);
@@ -109,4 +107,8 @@ fn entry(entity: &QuotaEntity, quotas: &SortedMap<String, QuotaValue>) -> EntryD
         .iter()
         .map(|(name, value)| ValueData::default().with_key(text(name)).with_value(value.get()));
     EntryData::default().with_entity(parts.collect()).with_values(values.collect())
+}
+
+fn refuse<T>(message: String) -> Result<T, Refusal> {
+    Err((ResponseError::InvalidRequest, message))
 }

@@ -29,7 +29,6 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
         .with_usable_bytes(UNKNOWN);
     let described = match disk.space() {
         Ok(space) => {
-            let bytes = |count: u64| i64::try_from(count).unwrap_or(i64::MAX);
             let total = space.map_or(UNKNOWN, |space| bytes(space.total));
             let free = space.map_or(UNKNOWN, |space| bytes(space.free));
             directory
@@ -78,4 +77,8 @@ fn describe(partition: &Partition) -> DescribeLogDirsPartition {
         .with_partition_index(partition.id.partition)
         .with_partition_size(size)
         .with_offset_lag(0)
+}
+
+fn bytes(count: u64) -> i64 {
+    i64::try_from(count).unwrap_or(i64::MAX)
 }

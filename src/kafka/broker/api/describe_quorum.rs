@@ -54,8 +54,10 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let partition = if leads {
         let replicas = |all: &[ReplicaProgress]| {
             let described = all.iter().map(|replica| describe(services, &described, replica));
-            let nameless = |it: ReplicaState| it.with_replica_directory_id(Uuid::nil());
-            described.map(|it| if has_details { it } else { nameless(it) }).collect()
+            match has_details {
+                true => described.collect(),
+                false => described.map(|it| it.with_replica_directory_id(Uuid::nil())).collect(),
+            }
         };
         partition
             .with_high_watermark(described.high_watermark.map_or(UNKNOWN, |offset| offset.0))

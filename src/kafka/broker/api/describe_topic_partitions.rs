@@ -146,15 +146,18 @@ fn describe_partition(
     index: i32,
     image: &PartitionImage,
 ) -> DescribeTopicPartitionsResponsePartition {
-    let wire = |ids: &[BrokerId]| ids.iter().map(|id| WireBrokerId(id.0)).collect::<Vec<_>>();
     let leader = services.metadata.leader_for_clients(image).unwrap_or(BrokerId::NONE);
     DescribeTopicPartitionsResponsePartition::default()
-        .with_offline_replicas(wire(&services.metadata.offline_replicas(image)))
+        .with_offline_replicas(wire_ids(&services.metadata.offline_replicas(image)))
         .with_partition_index(index)
         .with_leader_id(WireBrokerId(leader.0))
         .with_leader_epoch(image.leader_epoch.0)
-        .with_replica_nodes(wire(&image.replicas))
-        .with_isr_nodes(wire(&image.isr))
-        .with_eligible_leader_replicas(Some(wire(&image.eligible)))
-        .with_last_known_elr(Some(wire(&image.last_known_eligible)))
+        .with_replica_nodes(wire_ids(&image.replicas))
+        .with_isr_nodes(wire_ids(&image.isr))
+        .with_eligible_leader_replicas(Some(wire_ids(&image.eligible)))
+        .with_last_known_elr(Some(wire_ids(&image.last_known_eligible)))
+}
+
+fn wire_ids(ids: &[BrokerId]) -> Vec<WireBrokerId> {
+    ids.iter().map(|id| WireBrokerId(id.0)).collect()
 }

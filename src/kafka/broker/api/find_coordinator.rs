@@ -20,12 +20,13 @@ const SHARE_SINCE: i16 = 6;
 
 pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let request: FindCoordinatorRequest = call.request()?;
-    let find = |key: StrBytes| find(services, call, request.key_type, key);
     let mut response = FindCoordinatorResponse::default();
     if call.version() >= BATCHED_SINCE {
-        response.coordinators = request.coordinator_keys.iter().cloned().map(find).collect();
+        let keys = request.coordinator_keys.into_iter();
+        response.coordinators =
+            keys.map(|key| find(services, call, request.key_type, key)).collect();
     } else {
-        let found = find(request.key.clone());
+        let found = find(services, call, request.key_type, request.key);
         response.error_code = found.error_code;
         response.error_message = found.error_message;
         response.node_id = found.node_id;
@@ -36,21 +37,13 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
 }
 
 fn find(services: &Services, call: &Call<'_>, key_type: i8, key: StrBytes) -> Coordinator {
-    let failure = |code: ResponseError, message: &'static str| {
-        Coordinator::default()
-            .with_key(key.clone())
-            .with_node_id(WireBrokerId(-1))
-            .with_port(-1)
-            .with_error_code(code.code())
-            .with_error_message(Some(StrBytes::from_static_str(message)))
-    };
     let resource = if key_type == GROUP { Resource::Group } else { Resource::TransactionalId };
     let allowed = match key_type {
         SHARE => call.check(Operation::ClusterAction, Resource::Cluster),
         _ => call.check(Operation::Describe, resource(&key)),
     };
     if let Err(code) = allowed {
-        return failure(code, "the client may not describe it");
+        return failure(key, code, "the client may not describe it");
     }
     let (coordinator, topic, missing) = match key_type {
         GROUP => {
@@ -65,14 +58,15 @@ fn find(services: &Services, call: &Call<'_>, key_type: i8, key: StrBytes) -> Co
             let missing = "the topic of share groups is not there yet";
             (services.shares.persister.states.coordinator_of(&key), SHARE_TOPIC, missing)
         }
-        _ => return failure(ResponseError::InvalidRequest, "there are no such coordinators"),
+        _ => return failure(key, ResponseError::InvalidRequest, "there are no such coordinators"),
     };
     let Some(leader) = coordinator else {
         services.forwarding.create_on_demand(topic, &services.config.broker);
-        return failure(ResponseError::CoordinatorNotAvailable, missing);
+        return failure(key, ResponseError::CoordinatorNotAvailable, missing);
     };
     let Some(endpoint) = services.metadata.endpoint(leader) else {
-        return failure(ResponseError::CoordinatorNotAvailable, "the coordinator is not known");
+        let message = "the coordinator is not known";
+        return failure(key, ResponseError::CoordinatorNotAvailable, message);
     };
     Coordinator::default()
         .with_key(key)
@@ -80,4 +74,13 @@ fn find(services: &Services, call: &Call<'_>, key_type: i8, key: StrBytes) -> Co
         .with_host(text(&endpoint.advertised.host))
         .with_port(i32::from(endpoint.advertised.port))
         .with_error_message(None)
+}
+
+fn failure(key: StrBytes, code: ResponseError, message: &'static str) -> Coordinator {
+    Coordinator::default()
+        .with_key(key)
+        .with_node_id(WireBrokerId(-1))
+        .with_port(-1)
+        .with_error_code(code.code())
+        .with_error_message(Some(StrBytes::from_static_str(message)))
 }

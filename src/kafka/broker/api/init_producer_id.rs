@@ -9,12 +9,6 @@ pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 5 };
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let body: InitProducerIdRequest = call.request_to_keep()?;
-    let failure = |code: ResponseError| {
-        InitProducerIdResponse::default()
-            .with_error_code(code.code())
-            .with_producer_id(WireProducerId(-1))
-            .with_producer_epoch(-1)
-    };
     if (body.producer_id.0 == -1) != (body.producer_epoch == -1) {
         return call.answer(&failure(ResponseError::InvalidRequest));
     }
@@ -41,4 +35,11 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
         _ => failure(ResponseError::NotCoordinator),
     };
     call.answer(&response)
+}
+
+fn failure(code: ResponseError) -> InitProducerIdResponse {
+    InitProducerIdResponse::default()
+        .with_error_code(code.code())
+        .with_producer_id(WireProducerId(-1))
+        .with_producer_epoch(-1)
 }

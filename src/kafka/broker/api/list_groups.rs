@@ -19,9 +19,11 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
 
 /// Names of states and types are compared as Kafka does, in any case.
 fn is_wanted(request: &ListGroupsRequest, group: &ListedGroup) -> bool {
-    let among = |wanted: &[StrBytes], is: &str| {
-        wanted.is_empty() || wanted.iter().any(|name| name.eq_ignore_ascii_case(is))
-    };
     among(&request.states_filter, &group.group_state)
         && among(&request.types_filter, &group.group_type)
+}
+
+/// An empty filter wants all.
+fn among(wanted: &[StrBytes], is: &str) -> bool {
+    wanted.is_empty() || wanted.iter().any(|name| name.eq_ignore_ascii_case(is))
 }

@@ -121,16 +121,11 @@ fn look(
     let log = ReplicaLog(&state.log);
     let context = partition.replica_context(&log);
     let bound = state.replica.offset_bound(context, asker.from, current, visible)?;
-    let end = |offset: Offset, epoch: Option<LeaderEpoch>| FoundOffset {
-        offset,
-        timestamp: Timestamp::NONE,
-        leader_epoch: epoch.unwrap_or(LeaderEpoch(-1)),
-    };
     Ok(match ask.timestamp {
-        LATEST => Looked::Answer(Some(end(bound.latest?, Some(bound.leader_epoch)))),
+        LATEST => Looked::Answer(Some(without_time(bound.latest?, Some(bound.leader_epoch)))),
         EARLIEST | EARLIEST_LOCAL => {
             let (offset, epoch) = state.log.earliest();
-            Looked::Answer(Some(end(offset, epoch)))
+            Looked::Answer(Some(without_time(offset, epoch)))
         }
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD => Looked::Answer(None),
         MAX_TIMESTAMP => Looked::ByTime(bound, WantedTime::Largest),
@@ -188,5 +183,13 @@ fn describe(
             .with_leader_epoch(if version >= 4 { found.leader_epoch.0 } else { -1 }),
         Ok(None) => data,
         Err(code) => data.with_error_code(code.code()),
+    }
+}
+
+fn without_time(offset: Offset, epoch: Option<LeaderEpoch>) -> FoundOffset {
+    FoundOffset {
+        offset,
+        timestamp: Timestamp::NONE,
+        leader_epoch: epoch.unwrap_or(LeaderEpoch(-1)),
     }
 }

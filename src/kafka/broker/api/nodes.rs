@@ -37,10 +37,9 @@ where
     R::Response: Default + Into<ControllerResponse>,
     R::Response: TryFrom<ControllerResponse, Error: Debug>,
 {
-    let refused = |NotController| {
+    let response = quorum.ask_controller(request, handle).await.unwrap_or_else(|NotController| {
         let answer = R::Response::default().into().not_controller();
         R::Response::try_from(answer).expect("an answer stays of its kind")
-    };
-    let response = quorum.ask_controller(request, handle).await.unwrap_or_else(refused);
+    });
     call.answer(&response)
 }

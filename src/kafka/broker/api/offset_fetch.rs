@@ -37,12 +37,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
         }
         return call.answer(&response);
     }
-    let topic = |topic: OffsetFetchRequestTopic| {
-        OffsetFetchRequestTopics::default()
-            .with_name(topic.name)
-            .with_partition_indexes(topic.partition_indexes)
-    };
-    let asked = request.topics.map(|topics| topics.into_iter().map(topic).collect::<Vec<_>>());
+    let asked = request.topics.map(|topics| topics.into_iter().map(batched).collect::<Vec<_>>());
     let group = OffsetFetchRequestGroup::default()
         .with_group_id(request.group_id)
         .with_topics(asked.clone());
@@ -64,13 +59,8 @@ async fn fetch(
 ) -> OffsetFetchResponseGroup {
     let group = body.group_id.clone();
     let caller = call.caller();
-    let failure = |code: ResponseError| {
-        OffsetFetchResponseGroup::default()
-            .with_group_id(group.clone())
-            .with_error_code(code.code())
-    };
     if let Err(code) = call.check(Operation::Describe, Resource::Group(&group)) {
-        return failure(code);
+        return failure(group, code);
     }
     let wants_all = body.topics.is_none();
     let image = services.metadata.applied_image();
@@ -81,7 +71,7 @@ async fn fetch(
         coordinator.handle_offset_fetch(request, visible, effects);
     });
     let Some(GroupResponse::OffsetFetch(mut response)) = answer.await else {
-        return failure(ResponseError::NotCoordinator);
+        return failure(group, ResponseError::NotCoordinator);
     };
     response.topics.retain_mut(|topic| {
         let allowed = call.check(Operation::Describe, Resource::Topic(&topic.name));
@@ -145,4 +135,15 @@ fn failed(topic: &OffsetFetchRequestTopics, code: i16) -> OffsetFetchResponseTop
     let indexes = topic.partition_indexes.iter();
     let partitions = indexes.map(|index| failed.clone().with_partition_index(*index)).collect();
     OffsetFetchResponseTopic::default().with_name(topic.name.clone()).with_partitions(partitions)
+}
+
+/// Returns a topic as a request for several groups has it.
+fn batched(topic: OffsetFetchRequestTopic) -> OffsetFetchRequestTopics {
+    OffsetFetchRequestTopics::default()
+        .with_name(topic.name)
+        .with_partition_indexes(topic.partition_indexes)
+}
+
+fn failure(group: WireGroupId, code: ResponseError) -> OffsetFetchResponseGroup {
+    OffsetFetchResponseGroup::default().with_group_id(group).with_error_code(code.code())
 }

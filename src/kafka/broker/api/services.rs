@@ -112,10 +112,10 @@ impl Services {
     ///
     /// `image` is the one from which the response lists the brokers. librdkafka would wait for one that is not listed.
     pub fn controller_for_clients(&self, image: &Image) -> BrokerId {
-        let is_listed = |id: &BrokerId| image.broker(*id).is_some_and(|broker| !broker.fenced);
         let others = image.brokers().map(|broker| broker.id);
-        let preferred = self.quorum.leader().into_iter().chain([self.config.broker_id]);
-        preferred.chain(others).find(is_listed).unwrap_or(BrokerId::NONE)
+        let mut all = self.quorum.leader().into_iter().chain([self.config.broker_id]).chain(others);
+        all.find(|id| image.broker(*id).is_some_and(|broker| !broker.fenced))
+            .unwrap_or(BrokerId::NONE)
     }
 }
 

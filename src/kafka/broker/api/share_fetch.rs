@@ -149,8 +149,9 @@ async fn wait_for_records(
         min_one: MinOneMessage::Yes,
     };
     let partitions: Vec<_> = open.iter().map(|(_, led)| &led.partition).collect();
-    let is_done = || look(&open, &holder, budget, &mut found);
-    wait_on(&services.context, max_wait(request), &partitions, is_done).await;
+    let wait = max_wait(request);
+    wait_on(&services.context, wait, &partitions, || look(&open, &holder, budget, &mut found))
+        .await;
     found
 }
 

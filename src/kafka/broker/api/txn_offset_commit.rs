@@ -136,16 +136,16 @@ fn refuse(
     topics: Vec<TxnOffsetCommitRequestTopic>,
     code: ResponseError,
 ) -> TxnOffsetCommitResponse {
-    let topic = |topic: TxnOffsetCommitRequestTopic| {
+    let topics = topics.into_iter().map(|topic| {
         let partitions = topic.partitions.iter().map(|partition| {
             TxnOffsetCommitResponsePartition::default()
                 .with_partition_index(partition.partition_index)
                 .with_error_code(code.code())
         });
         TxnOffsetCommitResponseTopic::default()
-            .with_name(topic.name.clone())
-            .with_unknown_tagged_fields(topic.unknown_tagged_fields.clone())
+            .with_name(topic.name)
+            .with_unknown_tagged_fields(topic.unknown_tagged_fields)
             .with_partitions(partitions.collect())
-    };
-    TxnOffsetCommitResponse::default().with_topics(topics.into_iter().map(topic).collect())
+    });
+    TxnOffsetCommitResponse::default().with_topics(topics.collect())
 }

@@ -20,12 +20,12 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let answer = services.quorum.ask_controller(request, Controller::handle_feature_updates).await;
     let mut answer: UpdateFeaturesResponse = answer?;
     if answer.error_code == 0 && call.version() <= RESULTS_UNTIL {
-        let result = |feature| {
+        let results = changed.into_iter().map(|feature| {
             UpdatableFeatureResult::default()
                 .with_feature(feature)
                 .with_error_message(Some(StrBytes::from_static_str("NONE")))
-        };
-        answer.results = changed.into_iter().map(result).collect();
+        });
+        answer.results = results.collect();
     }
     call.answer(&answer)
 }

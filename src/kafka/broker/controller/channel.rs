@@ -115,16 +115,13 @@ impl ControllerChannel {
     async fn exchange(&mut self, frame: Bytes) -> Result<Bytes, PeerError> {
         let ControllerChannels { context, quorum, connector, .. } = &self.channels;
         let config = &context.config;
-        let unknown = || io::Error::other("nobody is known to lead the quorum");
-        let leader = quorum.leader();
-        let leader = leader.ok_or_else(|| PeerError::Unreachable(unknown()))?;
+        let leader = quorum.leader().ok_or_else(no_leader)?;
         if leader == config.broker_id {
             self.peer = None;
             return self.channels.ask_here(frame, self.timeout).await;
         }
         if self.peer.as_ref().is_none_or(|(id, _)| *id != leader) {
-            let endpoint = config.endpoint(leader);
-            let endpoint = endpoint.ok_or_else(|| PeerError::Unreachable(unknown()))?;
+            let endpoint = config.endpoint(leader).ok_or_else(no_leader)?;
             let peer = connector.peer(config.node_address(endpoint), self.timeout);
             self.peer = Some((leader, peer));
         }
@@ -139,4 +136,8 @@ impl ControllerChannel {
             Err(PeerError::Ended)
         })
     }
+}
+
+fn no_leader() -> PeerError {
+    PeerError::Unreachable(io::Error::other("nobody is known to lead the quorum"))
 }

@@ -72,7 +72,6 @@ impl Forwarding {
 
     /// Orders a topic that a client needs (`AutoTopicCreationManager`).
     pub(crate) fn create_on_demand(&self, name: &str, config: &BrokerConfig) {
-        let setting = |name: &str, value: String| (name.to_owned(), Some(value));
         let (partitions, replication_factor, config) = match name {
             OFFSETS_TOPIC => {
                 let segment_bytes = config.offsets_topic_segment_bytes.to_string();
@@ -185,15 +184,15 @@ impl ForwardingTask {
 
     /// Tries once, because the client that wants the topic asks again.
     async fn create_topic(&mut self, topic: &NewTopic) {
-        let config = |(name, value): &(String, Option<String>)| {
+        let configs = topic.config.iter().map(|(name, value)| {
             let value = value.as_deref().map(text);
             CreatableTopicConfig::default().with_name(text(name)).with_value(value)
-        };
+        });
         let wanted = CreatableTopic::default()
             .with_name(WireTopicName(text(topic.name.as_str())))
             .with_num_partitions(topic.partitions)
             .with_replication_factor(topic.replication_factor)
-            .with_configs(topic.config.iter().map(config).collect());
+            .with_configs(configs.collect());
         let timeout = self.context.config.broker.request_timeout;
         let request = CreateTopicsRequest::default()
             .with_topics(vec![wanted])
@@ -280,4 +279,8 @@ enum Unanswered {
     /// The node cannot be reached, or is not the controller.
     TryAgain,
     GiveUp,
+}
+
+fn setting(name: &str, value: String) -> (String, Option<String>) {
+    (name.to_owned(), Some(value))
 }

@@ -137,10 +137,9 @@ impl<K: Kind> Coordinators<K> {
         }
         if !deleted.is_empty() {
             for shard in self.all() {
-                let tell = |coordinator: &mut _, now, effects: &mut _| {
-                    K::partitions_deleted(coordinator, now, deleted, effects);
-                };
-                shard.turn(tell).await;
+                shard
+                    .turn(|it, now, effects| K::partitions_deleted(it, now, deleted, effects))
+                    .await;
             }
         }
         let Some(topic) = metadata.image.topic(K::TOPIC) else { return };
@@ -160,12 +159,7 @@ impl<K: Kind> Coordinators<K> {
 
     /// Drops the coordinators that this broker has lost. Requests that wait for them must find the new ones.
     fn resign_lost(&self) {
-        let is_lost = |shard: &Arc<Shard<K>>| {
-            let leads = shard.partition.lock().leads();
-            shard.partition.is_retired()
-                || leads.is_none_or(|epoch| K::ENDS_WITH_EPOCH && epoch != shard.epoch)
-        };
-        for shard in self.all().into_iter().filter(is_lost) {
+        for shard in self.all().into_iter().filter(|shard| is_lost(shard)) {
             self.shards.lock().remove(&shard.partition.id.partition);
             shard.resign();
         }
@@ -177,11 +171,18 @@ impl<K: Kind> Subscriber for Coordinators<K> {
     fn apply<'a>(&'a self, change: &'a ImageChange) -> BoxFuture<'a, Result<(), LogError>> {
         Box::pin(async move {
             let deleted = change.after.deleted_since(&change.before);
-            let is_new = |topic: &Arc<TopicImage>| change.before.topic_by_id(topic.id).is_none();
-            let has_new_topics = change.after.topics().any(is_new);
+            let has_new_topics =
+                change.after.topics().any(|topic| change.before.topic_by_id(topic.id).is_none());
             let metadata = NewMetadata { image: &change.after, end: change.end, has_new_topics };
             self.apply_metadata(&metadata, &deleted).await;
             Ok(())
         })
     }
+}
+
+/// True if this broker no longer leads the shard's partition as it did.
+fn is_lost<K: Kind>(shard: &Shard<K>) -> bool {
+    let leads = shard.partition.lock().leads();
+    shard.partition.is_retired()
+        || leads.is_none_or(|epoch| K::ENDS_WITH_EPOCH && epoch != shard.epoch)
 }

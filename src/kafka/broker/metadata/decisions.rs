@@ -14,8 +14,6 @@ pub(crate) enum Pending {
 impl Pending {
     /// Returns what the record changes in the image, if that is reported.
     pub(crate) fn of(record: &MetadataRecord, image: &Image) -> Option<Self> {
-        let fenced = |id| ClusterEvent::BrokerFenced { broker: name_of(id) };
-        let unfenced = |id| ClusterEvent::BrokerUnfenced { broker: name_of(id) };
         Some(Pending::Known(match record {
             MetadataRecord::Partition { topic_id, partition, .. }
             | MetadataRecord::PartitionChange { topic_id, partition, .. } => {
@@ -30,12 +28,9 @@ impl Pending {
             MetadataRecord::RegisterBroker(broker) => {
                 ClusterEvent::BrokerRegistered { broker: name_of(broker.id), epoch: broker.epoch.0 }
             }
-            MetadataRecord::FenceBroker { id, .. } => fenced(*id),
-            MetadataRecord::UnfenceBroker { id, .. } => unfenced(*id),
-            MetadataRecord::RegistrationChange { id, change, .. } => match change.fenced? {
-                true => fenced(*id),
-                false => unfenced(*id),
-            },
+            MetadataRecord::FenceBroker { id, .. } => fencing(*id, true),
+            MetadataRecord::UnfenceBroker { id, .. } => fencing(*id, false),
+            MetadataRecord::RegistrationChange { id, change, .. } => fencing(*id, change.fenced?),
             _ => return None,
         }))
     }
@@ -61,8 +56,8 @@ impl Pending {
                 partition_epoch: after.partition_epoch.0,
             }],
         };
-        let event = |change| Event::Partition { partition: partition.clone(), change };
-        changes.into_iter().map(event).collect()
+        let changes = changes.into_iter();
+        changes.map(|change| Event::Partition { partition: partition.clone(), change }).collect()
     }
 }
 
@@ -73,7 +68,6 @@ fn leader(image: &PartitionImage) -> Option<NodeName> {
 fn changes(before: &PartitionImage, after: &PartitionImage) -> Vec<PartitionChange> {
     let mut changes = Vec::new();
     let partition_epoch = after.partition_epoch.0;
-    let set = |ids: &[BrokerId]| -> SortedSet<BrokerId> { ids.iter().copied().collect() };
     if set(&before.replicas) != set(&after.replicas) {
         let replicas = names_of(after.replicas.iter().copied());
         changes.push(PartitionChange::ReplicasChanged { replicas });
@@ -109,6 +103,19 @@ fn changes(before: &PartitionImage, after: &PartitionImage) -> Vec<PartitionChan
         });
     }
     changes
+}
+
+fn fencing(id: BrokerId, is_fenced: bool) -> ClusterEvent {
+    let broker = name_of(id);
+    if is_fenced {
+        ClusterEvent::BrokerFenced { broker }
+    } else {
+        ClusterEvent::BrokerUnfenced { broker }
+    }
+}
+
+fn set(ids: &[BrokerId]) -> SortedSet<BrokerId> {
+    ids.iter().copied().collect()
 }
 
 #[cfg(test)]

@@ -28,8 +28,8 @@ impl SnapshotSchedule {
     }
 
     pub(crate) fn is_due(&self, now: Instant, config: &MetadataLogConfig) -> bool {
-        let is_old = |interval| now.since(self.since) >= interval;
-        let by_time = config.snapshot_interval.is_some_and(is_old);
+        let by_time =
+            config.snapshot_interval.is_some_and(|interval| now.since(self.since) >= interval);
         !self.is_writing && self.bytes > 0 && (self.bytes >= config.snapshot_after_bytes || by_time)
     }
 

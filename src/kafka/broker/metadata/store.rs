@@ -322,13 +322,12 @@ impl MetadataStore {
     /// Returns the replicas that cannot be reached now.
     pub fn offline_replicas(&self, partition: &PartitionImage) -> Vec<BrokerId> {
         let image = self.applied_image();
-        let is_online = |id: BrokerId| {
-            let context = self.broker(id);
+        let offline = partition.replicas.iter().copied().filter(|&id| {
             let directory = partition.directory(id);
-            context.is_some_and(|broker| broker.standing != BrokerStanding::Fenced)
-                && image.broker(id).is_none_or(|broker| broker.has_online_directory(directory))
-        };
-        partition.replicas.iter().copied().filter(|id| !is_online(*id)).collect()
+            self.broker(id).is_none_or(|broker| broker.standing == BrokerStanding::Fenced)
+                || image.broker(id).is_some_and(|broker| !broker.has_online_directory(directory))
+        });
+        offline.collect()
     }
 }
 

@@ -227,8 +227,8 @@ impl Partition {
             Some(checked) => checked,
             None => {
                 let records = records.clone();
-                let check = move || CheckedBatch::new(&records, origin, &config, now);
-                self.shared.context.compute(check).await
+                let context = &self.shared.context;
+                context.compute(move || CheckedBatch::new(&records, origin, &config, now)).await
             }
         };
         let written = self.write_checked(checked, acks)?;

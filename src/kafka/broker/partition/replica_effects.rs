@@ -137,8 +137,9 @@ impl PartitionState {
             }
             Effect::TruncateFullyAndStartAt(offset) => {
                 let now = partition.shared.context.wall_time();
-                let cut = |log: &mut Log| log.truncate_fully_and_start_at(offset, now);
-                return self.truncate(partition, after, cut);
+                return self.truncate(partition, after, |log| {
+                    log.truncate_fully_and_start_at(offset, now)
+                });
             }
             Effect::AlterPartition(request) => after.isr_changes.push(request),
             Effect::Observe(change) => self.report(partition, change, after),

@@ -178,20 +178,20 @@ impl ActiveController {
 }
 
 fn creatable(topic: &InitialTopic) -> CreatableTopic {
-    let assignment = |(index, replicas): (i32, &Vec<BrokerId>)| {
+    let assignments = (0..).zip(&topic.partitions).map(|(index, replicas)| {
         CreatableReplicaAssignment::default()
             .with_partition_index(index)
             .with_broker_ids(replicas.iter().map(|id| WireBrokerId(id.0)).collect())
-    };
-    let config = |(name, value): &(String, String)| {
+    });
+    let configs = topic.config.iter().map(|(name, value)| {
         CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value)))
-    };
+    });
     CreatableTopic::default()
         .with_name(WireTopicName(text(topic.name.as_str())))
         .with_num_partitions(-1)
         .with_replication_factor(-1)
-        .with_assignments((0..).zip(&topic.partitions).map(assignment).collect())
-        .with_configs(topic.config.iter().map(config).collect())
+        .with_assignments(assignments.collect())
+        .with_configs(configs.collect())
 }
 
 /// Logs the errors of initial topics, which no client asked for.

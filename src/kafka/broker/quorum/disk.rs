@@ -34,8 +34,7 @@ impl QuorumLog for LogAndSnapshots<'_> {
 
     fn last_epoch(&self) -> LeaderEpoch {
         let latest = self.log.latest_epoch().map(|entry| entry.epoch);
-        let before = || self.earliest_snapshot().map(|snapshot| snapshot.epoch);
-        latest.or_else(before).unwrap_or_default()
+        latest.or_else(|| Some(self.earliest_snapshot()?.epoch)).unwrap_or_default()
     }
 
     fn end_of_epoch(&self, epoch: LeaderEpoch) -> OffsetAndEpoch {
@@ -148,7 +147,6 @@ pub(super) fn append_leader_change(
     change: &LeaderChange,
     now: WallTime,
 ) -> Result<LogChange, LogError> {
-    let voter = |id: &BrokerId| Voter::default().with_voter_id(id.0);
     let message = LeaderChangeMessage::default()
         .with_version(LEADER_CHANGE_VERSION)
         .with_leader_id(WireBrokerId(change.leader.0))
@@ -178,4 +176,8 @@ pub(super) fn read(log: &Log, from: Offset, max_bytes: i32) -> Bytes {
             Bytes::new()
         }
     }
+}
+
+fn voter(id: &BrokerId) -> Voter {
+    Voter::default().with_voter_id(id.0)
 }

@@ -171,8 +171,7 @@ impl Quorum {
 pub(super) fn config_of(node: &NodeConfig, directory: Uuid) -> QuorumConfig {
     let times = &node.broker.quorum;
     let log = &node.broker.metadata_log;
-    let key = |&id: &BrokerId| ReplicaKey::new(id, Uuid::nil());
-    let voters: Vec<_> = node.voters.iter().map(key).collect();
+    let voters: Vec<_> = node.voters.iter().map(|&id| ReplicaKey::new(id, Uuid::nil())).collect();
     let local = ReplicaKey::new(node.broker_id, directory);
     QuorumConfig {
         election_timeout: times.election_timeout,

@@ -16,10 +16,6 @@ pub(super) fn reconcile(
     now: WallTime,
 ) -> Result<(), LogError> {
     let start = log.start_offset();
-    let unfit = |dir: &str, reason: String| {
-        let source = io::Error::other(reason);
-        Err(LogError::Io { action: "open", path: dir.to_owned(), source })
-    };
     let epoch = log.latest_epoch().map(|latest| latest.epoch).unwrap_or_default();
     let end = OffsetAndEpoch::new(log.end_offset(), epoch);
     if let Some(latest) = snapshots.latest().filter(|latest| *latest > end) {
@@ -54,4 +50,9 @@ pub(super) fn raise_start(log: &mut Log, start: Offset) -> Result<(), LogError> 
             LogError::Io { action: "cut the start of", path, source }
         }
     })
+}
+
+fn unfit(dir: &str, reason: String) -> Result<(), LogError> {
+    let source = io::Error::other(reason);
+    Err(LogError::Io { action: "open", path: dir.to_owned(), source })
 }

@@ -141,15 +141,14 @@ impl Snapshots {
         max_bytes: usize,
     ) -> Result<Bytes, LogError> {
         let path = self.path(id);
-        let read = || {
-            let file = self.disk.open(&path, OpenMode::Read)?;
+        let read = self.disk.open(&path, OpenMode::Read).and_then(|file| {
             let left = usize::try_from(file.len().saturating_sub(position)).unwrap_or(usize::MAX);
             let mut bytes = vec![0; left.min(max_bytes)];
             let count = file.read_at(position, &mut bytes)?;
             bytes.truncate(count);
             Ok(Bytes::from(bytes))
-        };
-        read().map_err(|source| failed("read", &path, source))
+        });
+        read.map_err(|source| failed("read", &path, source))
     }
 
     /// Reads a snapshot.
@@ -203,12 +202,12 @@ impl Snapshots {
     pub(crate) fn forget_before(&mut self, start: OffsetAndEpoch) -> Result<Vec<String>, LogError> {
         let kept = self.held.split_off(&start);
         let gone = std::mem::replace(&mut self.held, kept);
-        let retire = |id: &OffsetAndEpoch| {
+        let retired = gone.keys().map(|id| {
             let path = self.path(*id);
             let retired = path_of(&self.dir, *id, DELETED_SUFFIX);
             let renamed = self.disk.rename(&path, &retired);
             renamed.map(|()| retired).map_err(|source| failed("rename", &path, source))
-        };
-        gone.keys().map(retire).collect()
+        });
+        retired.collect()
     }
 }

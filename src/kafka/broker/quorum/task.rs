@@ -422,8 +422,8 @@ impl Task {
                     let appended = disk::append_fetched(&mut log, &records, now);
                     let is_longer = log.end_offset() != from;
                     let appended = appended.map(|()| replicated(&records).filter(|_| is_longer));
-                    let event = |change: LogChange| change.of(partition.clone());
-                    appended.map(|changes| changes.map(event).collect())
+                    appended
+                        .map(|changes| changes.map(|change| change.of(partition.clone())).collect())
                 }
                 Effect::AppendLeaderChange { epoch, leader, voters, granting } => {
                     let change = LeaderChange { epoch, leader, voters, granting };

@@ -69,10 +69,10 @@ impl Task {
                 let mut log = log.lock();
                 let next =
                     self.snapshots.next_start(log.size(), now, &context.config.broker.metadata_log);
-                let fits = |next: &OffsetAndEpoch| {
-                    (log.start_offset()..=log.high_watermark()).contains(&next.offset)
+                let committed = log.start_offset()..=log.high_watermark();
+                let Some(next) = next.filter(|next| committed.contains(&next.offset)) else {
+                    return Ok(());
                 };
-                let Some(next) = next.filter(fits) else { return Ok(()) };
                 let raised = raise_start(&mut log, next.offset);
                 drop(log);
                 self.check(raised)?;

@@ -67,19 +67,25 @@ impl Limits {
                 entity.insert(kind.to_owned(), name);
             }
             let limit = *self.0.get(&entity)?;
-            let shared = |part, name: &str| match part {
-                Part::Absent => String::new(),
-                _ => name.to_owned(),
-            };
             Some(((shared(user, who.user), shared(client_id, who.client_id)), limit))
         })
     }
 
     /// Returns the limit of an address.
     pub(crate) fn of_address(&self, address: &str) -> Option<f64> {
-        let of = |name| self.0.get(&QuotaEntity::from([(IP.to_owned(), name)]));
-        let own = (!self.0.is_empty()).then(|| of(Some(address.to_owned())).or_else(|| of(None)));
-        own.flatten().copied()
+        if self.0.is_empty() {
+            return None;
+        }
+        let mut names = [Some(address.to_owned()), None].into_iter();
+        names.find_map(|name| self.0.get(&QuotaEntity::from([(IP.to_owned(), name)])).copied())
+    }
+}
+
+/// Returns the name by which clients share a quota. It is empty if the quota does not depend on that part.
+fn shared(part: Part, name: &str) -> String {
+    match part {
+        Part::Absent => String::new(),
+        _ => name.to_owned(),
     }
 }
 

@@ -12,9 +12,10 @@ pub(crate) struct Windows {
 impl Windows {
     /// Returns the settings whose names begin with `quota`.
     pub(crate) fn of(settings: &Settings, quota: &str) -> Self {
-        let int = |name: &str| settings.int(&format!("{quota}.window.{name}"));
-        let count = u32::try_from(int("num")).expect("the table has its range");
-        Windows { count, length: Duration::from_secs(int("size.seconds").unsigned_abs()) }
+        let count = settings.int(&format!("{quota}.window.num"));
+        let seconds = settings.int(&format!("{quota}.window.size.seconds"));
+        let count = u32::try_from(count).expect("the table has its range");
+        Windows { count, length: Duration::from_secs(seconds.unsigned_abs()) }
     }
 
     /// Returns the length of all windows together.

@@ -126,13 +126,14 @@ impl ReplicationQuotas {
         let mut is_set = false;
         for side in [Side::Leader, Side::Follower] {
             let (rate, replicas) = side.settings();
-            let of = |node: &str| image.broker_config(node)?.get(rate)?.parse().ok();
             let throttled = image.topics().filter_map(|topic| {
                 let given = topic.config.get(replicas).filter(|given| !given.is_empty())?;
                 Some((topic.name.clone(), Replicas::read(given, self.node)))
             });
             let mut throttle = self.lock(side);
-            throttle.limit = of(&self.node.to_string()).or_else(|| of(""));
+            let nodes = [self.node.to_string(), String::new()];
+            throttle.limit =
+                nodes.iter().find_map(|node| image.broker_config(node)?.get(rate)?.parse().ok());
             // There may be many topics, and mostly there is no rate.
             throttle.replicas = match throttle.limit {
                 Some(_) => throttled.collect(),

@@ -18,8 +18,7 @@ impl Tokens {
     /// Returns the tokens that are left now, below zero if the bucket is overdrawn.
     fn left(&self, now: Instant, windows: Windows, rate: f64) -> f64 {
         let burst = rate * windows.span().as_secs_f64();
-        let filled = |(then, left): (Instant, f64)| left + rate * (now - then).as_secs_f64();
-        self.left.map_or(burst, filled).min(burst)
+        self.left.map_or(burst, |(then, left)| left + rate * (now - then).as_secs_f64()).min(burst)
     }
 
     pub(crate) fn take(&mut self, now: Instant, windows: Windows, rate: f64, tokens: f64) {

@@ -83,23 +83,24 @@ impl AlterPartitionTask {
     fn request(&self, changes: &[IsrChange]) -> AlterPartitionRequest {
         let mut topics: SortedMap<Uuid, Vec<PartitionData>> = SortedMap::new();
         for IsrChange { id, topic_id, wanted } in changes {
-            let member = |(id, epoch): &(BrokerId, BrokerEpoch)| {
+            let isr = wanted.new_isr.iter().map(|(id, epoch)| {
                 BrokerState::default().with_broker_id(WireBrokerId(id.0)).with_broker_epoch(epoch.0)
-            };
+            });
             let data = PartitionData::default()
                 .with_partition_index(id.partition)
                 .with_leader_epoch(wanted.leader_epoch.0)
                 .with_partition_epoch(wanted.partition_epoch.0)
                 .with_leader_recovery_state(LeaderRecoveryState::Recovered.code())
-                .with_new_isr_with_epochs(wanted.new_isr.iter().map(member).collect());
+                .with_new_isr_with_epochs(isr.collect());
             topics.entry(*topic_id).or_default().push(data);
         }
-        let topic =
-            |(id, partitions)| TopicData::default().with_topic_id(id).with_partitions(partitions);
+        let topics = topics.into_iter().map(|(id, partitions)| {
+            TopicData::default().with_topic_id(id).with_partitions(partitions)
+        });
         AlterPartitionRequest::default()
             .with_broker_id(WireBrokerId(self.logs.context.config.broker_id.0))
             .with_broker_epoch(self.logs.context.metadata.own_epoch().0)
-            .with_topics(topics.into_iter().map(topic).collect())
+            .with_topics(topics.collect())
     }
 
     fn answer_replica(&self, change: &IsrChange, answer: &PartitionAnswer) {
@@ -127,9 +128,9 @@ fn answers(response: AlterPartitionResponse) -> SortedMap<(Uuid, i32), Partition
     if response.error_code != 0 {
         return SortedMap::new();
     }
-    let of_topic = |topic: kafka_protocol::messages::alter_partition_response::TopicData| {
+    let partitions = response.topics.into_iter().flat_map(|topic| {
         let id = topic.topic_id;
         topic.partitions.into_iter().map(move |data| ((id, data.partition_index), data))
-    };
-    response.topics.into_iter().flat_map(of_topic).collect()
+    });
+    partitions.collect()
 }

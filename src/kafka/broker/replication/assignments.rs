@@ -129,13 +129,12 @@ impl Assignments {
     /// Takes as many replicas as fit a request, without those that are not this broker's any more (`Assignment.valid`).
     fn take_valid(&self) -> SortedSet<ReplicaOf> {
         let image = self.channels.context.metadata.applied_image();
-        let is_valid = |(topic, index): &ReplicaOf| {
+        let mut state = self.state.lock();
+        state.to_tell.retain(|(topic, index)| {
             let topic = image.topic_by_id(*topic);
             let partition = topic.and_then(|topic| topic.partitions.get(index));
             partition.is_some_and(|partition| partition.replicas.contains(&self.node()))
-        };
-        let mut state = self.state.lock();
-        state.to_tell.retain(is_valid);
+        });
         let mut replicas = std::mem::take(&mut state.to_tell).into_iter();
         let taken = replicas.by_ref().take(MAX_PER_REQUEST).collect();
         state.to_tell = replicas.collect();
@@ -148,11 +147,12 @@ impl Assignments {
             let partition = PartitionData::default().with_partition_index(*index);
             topics.entry(*topic).or_default().push(partition);
         }
-        let topic =
-            |(id, partitions)| TopicData::default().with_topic_id(id).with_partitions(partitions);
+        let topics = topics.into_iter().map(|(id, partitions)| {
+            TopicData::default().with_topic_id(id).with_partitions(partitions)
+        });
         let directory = DirectoryData::default()
             .with_id(self.registration.directory())
-            .with_topics(topics.into_iter().map(topic).collect());
+            .with_topics(topics.collect());
         AssignReplicasToDirsRequest::default()
             .with_broker_id(WireBrokerId(self.node().0))
             .with_broker_epoch(self.channels.context.metadata.own_epoch().0)

@@ -62,9 +62,10 @@ impl ClientSession {
     /// For a request that fetches the same partitions as the last one, and these otherwise. `None` if one of them is new,
     /// or there is no session.
     pub(crate) fn ask_again(&mut self, mut wanted: Vec<(Key, Wanted)>) -> Option<SessionRequest> {
-        let find = |(key, _): &(Key, Wanted)| self.told.binary_search_by_key(key, |(key, _)| *key);
         wanted.sort_by_key(|(key, _)| *key);
-        let places: Vec<usize> = wanted.iter().map(find).collect::<Result<_, _>>().ok()?;
+        let places =
+            wanted.iter().map(|(key, _)| self.told.binary_search_by_key(key, |(key, _)| *key).ok());
+        let places: Vec<usize> = places.collect::<Option<_>>()?;
         if self.id == 0 {
             return None;
         }

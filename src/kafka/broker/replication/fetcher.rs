@@ -52,11 +52,12 @@ impl Surroundings {
     /// True if the partition must wait for a throttle. One in sync does not, or it would leave the ISR
     /// (`RemoteLeaderEndPoint.shouldFollowerThrottle`).
     fn is_throttled(&self, id: &TopicPartition) -> bool {
-        let is_in_sync = || {
-            let image = self.context.metadata.applied_image();
-            image.partition(id).is_some_and(|it| it.isr.contains(&self.context.config.broker_id))
-        };
-        self.quotas.holds_back(Side::Follower, self.context.now(), id) && !is_in_sync()
+        self.quotas.holds_back(Side::Follower, self.context.now(), id) && !self.is_in_sync(id)
+    }
+
+    fn is_in_sync(&self, id: &TopicPartition) -> bool {
+        let image = self.context.metadata.applied_image();
+        image.partition(id).is_some_and(|it| it.isr.contains(&self.context.config.broker_id))
     }
 }
 
@@ -214,14 +215,13 @@ async fn ask(
 ) {
     let mut truncated = Truncated::default();
     if round.epochs {
-        let is_wanted = |question: &Question| matches!(question, Question::EpochEnd(_));
-        ask_epochs(to, peer, &followed.asked(is_wanted), &mut truncated).await;
+        let asked = followed.asked(|question| matches!(question, Question::EpochEnd(_)));
+        ask_epochs(to, peer, &asked, &mut truncated).await;
     }
     if round.offsets {
-        let is_wanted = |question: &Question| {
-            matches!(question, Question::LatestOffset | Question::EarliestOffset)
-        };
-        ask_offsets(to, peer, &followed.asked(is_wanted), &mut truncated).await;
+        let asked =
+            followed.asked(|it| matches!(it, Question::LatestOffset | Question::EarliestOffset));
+        ask_offsets(to, peer, &asked, &mut truncated).await;
     }
     if round.fetches {
         fetch(to, peer, session, followed, &mut truncated).await;
@@ -316,7 +316,7 @@ async fn ask_epochs(
     asked: &[Asked<'_>],
     truncated: &mut Truncated,
 ) {
-    let partition = |asked: &Asked| {
+    let topics = by_topic(asked, |asked| {
         let Question::EpochEnd(epoch) = asked.request.question else {
             unreachable!("sorted by kind")
         };
@@ -324,8 +324,8 @@ async fn ask_epochs(
             .with_partition(asked.partition.id.partition)
             .with_current_leader_epoch(number(asked.request.current_leader_epoch))
             .with_leader_epoch(epoch.0)
-    };
-    let topics = by_topic(asked, partition).map(|(name, partitions)| {
+    });
+    let topics = topics.map(|(name, partitions)| {
         OffsetForLeaderTopic::default().with_topic(name).with_partitions(partitions)
     });
     let request = OffsetForLeaderEpochRequest::default()
@@ -357,7 +357,7 @@ async fn ask_offsets(
     asked: &[Asked<'_>],
     truncated: &mut Truncated,
 ) {
-    let partition = |asked: &Asked| {
+    let topics = by_topic(asked, |asked| {
         let timestamp = match asked.request.question {
             Question::LatestOffset => LATEST,
             _ => EARLIEST,
@@ -366,8 +366,8 @@ async fn ask_offsets(
             .with_partition_index(asked.partition.id.partition)
             .with_current_leader_epoch(number(asked.request.current_leader_epoch))
             .with_timestamp(timestamp)
-    };
-    let topics = by_topic(asked, partition).map(|(name, partitions)| {
+    });
+    let topics = topics.map(|(name, partitions)| {
         ListOffsetsTopic::default().with_name(name).with_partitions(partitions)
     });
     let request = ListOffsetsRequest::default()

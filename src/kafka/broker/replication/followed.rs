@@ -83,10 +83,8 @@ impl Followed {
         let Followed { partitions, news, .. } = self;
         let mut round = Round::default();
         for (index, (partition, seen)) in partitions.iter_mut().enumerate() {
-            let is_as_seen =
-                |seen: &Seen| seen.mutations == partition.mutations() && now < seen.until;
             let seen = match seen {
-                Some(seen) if is_as_seen(seen) => seen,
+                Some(seen) if seen.mutations == partition.mutations() && now < seen.until => seen,
                 _ => {
                     news.iter_mut().for_each(|news| news.push(index));
                     seen.insert(look(partition, now, leader))
@@ -126,8 +124,8 @@ impl Followed {
 
     /// Returns the question that Fetch asks for a partition.
     pub(super) fn fetched(&self, of: Key) -> Option<Asked<'_>> {
-        let key = |index: &usize| key(&self.partitions[*index].0);
-        let at = self.by_key.binary_search_by_key(&of, key).ok()?;
+        let at =
+            self.by_key.binary_search_by_key(&of, |index| key(&self.partitions[*index].0)).ok()?;
         asked(&self.partitions[self.by_key[at]]).filter(Asked::is_fetch)
     }
 

@@ -60,8 +60,7 @@ impl Runtime {
     /// Does work that may take long, while other tasks go on.
     pub async fn compute<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         let (sender, receiver) = oneshot::channel();
-        let work = move || drop(sender.send(work()));
-        self.tasks.compute(Box::new(work)).await;
+        self.tasks.compute(Box::new(move || drop(sender.send(work())))).await;
         receiver.await.expect("the work is done")
     }
 

@@ -6,7 +6,7 @@
 //! With `connections.max.reauth.ms` a client proves itself again before its session ends, on the same connection and as
 //! the same user (KIP-368).
 
-use retrial_security::{Exchange, Mechanism, SaslError, ScramMechanism};
+use retrial_security::{Exchange, Mechanism, SaslError};
 
 use crate::prelude::*;
 use crate::{
@@ -172,10 +172,9 @@ impl<'a> Authentication<'a> {
         token: &[u8],
     ) -> Result<(Vec<u8>, AuthenticationState), String> {
         let image = self.services.metadata.applied_image();
-        let scram = |mechanism: ScramMechanism, user: &str| {
+        let answer = started.exchange.answer(token, &self.sasl.plain, &|mechanism, user| {
             image.scram_credential(mechanism, user).cloned()
-        };
-        let answer = started.exchange.answer(token, &self.sasl.plain, &scram);
+        });
         let answer = answer.map_err(|error| match error {
             SaslError::Refused(reason) => reason,
             SaslError::Credentials => format!(

@@ -107,8 +107,11 @@ impl Persister {
         let timeout = config.broker.request_timeout;
         let peer = {
             let mut peers = self.peers.lock();
-            let connect = || Arc::new(self.connector.peer(address.clone(), timeout).into());
-            Arc::clone(peers.entry(broker).or_insert_with(connect))
+            let peer = peers.entry(broker).or_insert_with(|| {
+                let peer = self.connector.peer(address.clone(), timeout);
+                Arc::new(peer.into())
+            });
+            Arc::clone(peer)
         };
         // Requests do not pile up behind a broker that does not answer.
         let mut peer = tokio::select! {

@@ -8,7 +8,7 @@ use retrial_log::{load_offsets, store_offsets};
 use crate::prelude::*;
 use crate::{
     context::Context,
-    partition::{partition::Partition, partitions::Partitions, shared::Truncations},
+    partition::{partitions::Partitions, shared::Truncations},
 };
 
 const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
@@ -100,10 +100,10 @@ impl Checkpoints {
     pub async fn store_high_watermarks(&self) {
         let _turn = self.turn.lock().await;
         let Some(partitions) = self.partitions.upgrade() else { return };
-        let watermark =
-            |partition: &Arc<Partition>| (partition.id.clone(), partition.log().high_watermark());
         let mut watermarks = self.of_unopened(&partitions, &self.found.high_watermarks);
-        watermarks.extend(partitions.all().iter().map(watermark));
+        for partition in partitions.all() {
+            watermarks.insert(partition.id.clone(), partition.log().high_watermark());
+        }
         self.store(HIGH_WATERMARKS, &watermarks).await;
     }
 
@@ -209,8 +209,8 @@ impl Checkpoints {
             return Offsets::new();
         }
         let forgotten = self.forgotten.lock();
-        let is_unopened = |id| partitions.get(id).is_none() && !forgotten.contains(id);
-        let unopened = found.iter().filter(|(id, _)| is_unopened(id));
+        let unopened =
+            found.iter().filter(|(id, _)| partitions.get(id).is_none() && !forgotten.contains(*id));
         unopened.map(|(id, offset)| (id.clone(), *offset)).collect()
     }
 

@@ -54,10 +54,10 @@ impl Subscriber for FileRemoval {
 }
 
 async fn remove(disk: &dyn Disk) -> Result<(), LogError> {
-    let failed = |source| LogError::Io { action: "remove", path: FILE.into(), source };
-    match disk.remove(FILE) {
-        Ok(()) => disk.sync_dir("").await.map_err(failed),
+    let removed = match disk.remove(FILE) {
+        Ok(()) => disk.sync_dir("").await,
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        Err(error) => Err(failed(error)),
-    }
+        Err(error) => Err(error),
+    };
+    removed.map_err(|source| LogError::Io { action: "remove", path: FILE.into(), source })
 }

@@ -74,8 +74,9 @@ impl Cleaner {
             if cleanable.reset {
                 self.logs.checkpoints.set_cleaned(&partition.id, cleanable.first_dirty);
             }
-            let dirtier = |(_, best): &Filthy| cleanable.ratio() > best.ratio();
-            if cleanable.is_due() && filthiest.as_ref().is_none_or(dirtier) {
+            let is_dirtier =
+                filthiest.as_ref().is_none_or(|(_, best)| cleanable.ratio() > best.ratio());
+            if cleanable.is_due() && is_dirtier {
                 filthiest = Some((partition, cleanable));
             }
         }
@@ -156,11 +157,8 @@ impl Cleaner {
             Some(step) => step,
             // A batch may unpack to many bytes.
             None => {
-                let work = move || {
-                    let step = cleaning.step();
-                    (cleaning, step)
-                };
-                let (after, step) = self.logs.context.compute(work).await;
+                let work = self.logs.context.compute(move || (cleaning.step(), cleaning));
+                let (step, after) = work.await;
                 cleaning = after;
                 step
             }

@@ -89,8 +89,8 @@ impl MetaProperties {
 
 fn load(disk: &dyn Disk) -> Result<Option<MetaProperties>, CheckpointError> {
     let Some(text) = read_text(disk, FILE)? else { return Ok(None) };
-    let malformed = |reason| CheckpointError::Malformed { path: FILE.into(), reason };
-    MetaProperties::decode(&text).map(Some).map_err(malformed)
+    let decoded = MetaProperties::decode(&text).map(Some);
+    decoded.map_err(|reason| CheckpointError::Malformed { path: FILE.into(), reason })
 }
 
 /// Returns the cluster that a data directory belongs to; `None` if it has not been used yet.

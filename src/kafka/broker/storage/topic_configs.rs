@@ -45,11 +45,11 @@ impl TopicConfigs {
         let Logs { context, partitions, .. } = &self.0;
         let broker = context.current_config.get();
         let is_other = context.current_config.is_changed_by(change);
-        let has_changed = |topic: &&Arc<TopicImage>| {
+        let changed = change.after.topics().filter(|topic| {
             let old = change.before.topic_by_id(topic.id);
             old.is_some_and(|old| is_other || old.config != topic.config)
-        };
-        for topic in change.after.topics().filter(has_changed) {
+        });
+        for topic in changed {
             let config = Arc::new(topic_config(&broker, topic));
             for index in topic.partitions.keys() {
                 if let Some(partition) = partitions.find(topic.name.as_str(), *index) {

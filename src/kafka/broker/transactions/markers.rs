@@ -22,7 +22,7 @@ impl Item for Marker {
     const VERSION: i16 = 1;
 
     fn request(markers: &[Marker]) -> WriteTxnMarkersRequest {
-        let marker = |Marker { of, .. }: &Marker| {
+        let markers = markers.iter().map(|Marker { of, .. }| {
             let topics =
                 partitions_by_topic(&of.partitions).into_iter().map(|(name, partitions)| {
                     WritableTxnMarkerTopic::default()
@@ -37,8 +37,8 @@ impl Item for Marker {
                 .with_transaction_result(of.marker.result == TransactionResult::Commit)
                 .with_coordinator_epoch(of.marker.coordinator_epoch)
                 .with_topics(topics.collect())
-        };
-        WriteTxnMarkersRequest::default().with_markers(markers.iter().map(marker).collect())
+        });
+        WriteTxnMarkersRequest::default().with_markers(markers.collect())
     }
 }
 

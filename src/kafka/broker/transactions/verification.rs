@@ -73,12 +73,12 @@ impl Verification {
     ) -> Verified {
         let now = self.context.wall_time();
         let bumps_epoch = client == Client::AddsPartitions;
-        let guard = |(partition, first): &(Arc<Partition>, Sequence)| {
+        let guards = partitions.iter().filter_map(|(partition, first)| {
             let guard = partition.log().start_verification(producer, *first, bumps_epoch, now);
             let guard = guard.map_err(|error| error_codes::of_append(&error)).transpose()?;
             Some((partition.id.clone(), guard))
-        };
-        let mut verified: Verified = partitions.iter().filter_map(guard).collect();
+        });
+        let mut verified: Verified = guards.collect();
         let asked: Vec<_> =
             verified.iter().filter(|(_, guard)| guard.is_ok()).map(|(id, _)| id.clone()).collect();
         if asked.is_empty() {
@@ -128,8 +128,7 @@ impl Question {
     /// Answers with one error for all partitions.
     fn refuse(self, error: ResponseError) {
         let partitions = self.transaction.topics.iter().flat_map(|topic| {
-            let partition = |index: &i32| TopicPartition::new(topic.name.as_str(), *index);
-            topic.partitions.iter().map(partition)
+            topic.partitions.iter().map(|index| TopicPartition::new(topic.name.as_str(), *index))
         });
         let refused = partitions.map(|partition| (partition, error)).collect();
         // The request may have been given up.
@@ -212,8 +211,8 @@ impl VerificationTask {
         let waiting = self.outboxes.items(&broker);
         let known = waiting.iter().position(|known| known.transaction.transactional_id == *id);
         if let Some(index) = known {
-            let epoch = |question: &Question| question.transaction.producer_epoch;
-            let error = match epoch(&waiting[index]).cmp(&epoch(&question)) {
+            let earlier = waiting[index].transaction.producer_epoch;
+            let error = match earlier.cmp(&question.transaction.producer_epoch) {
                 Ordering::Less => ResponseError::InvalidProducerEpoch,
                 Ordering::Equal => ResponseError::NetworkException,
                 Ordering::Greater => return question.refuse(ResponseError::InvalidProducerEpoch),
