@@ -38,9 +38,10 @@ impl TopicPattern {
         metadata: &Metadata,
         library: ClientLibrary,
     ) -> Option<SortedSet<TopicName>> {
-        let has_looked =
-            |version| version == metadata.version() || library == ClientLibrary::Kafkajs;
-        if !metadata.has_all_topics() || self.matched_in.is_some_and(has_looked) {
+        let has_looked = self.matched_in.is_some_and(|version| {
+            version == metadata.version() || library == ClientLibrary::Kafkajs
+        });
+        if !metadata.has_all_topics() || has_looked {
             return None;
         }
         self.matched_in = Some(metadata.version());

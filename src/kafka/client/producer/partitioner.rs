@@ -143,9 +143,10 @@ impl StickyPartitioner {
 
     /// Returns the partition whose turn it is, and goes on to the next one.
     pub(crate) fn take_turn(&mut self, partitions: &[PartitionMetadata]) -> i32 {
-        let is_led =
-            |number: &i32| partitions.get(*number as usize).is_some_and(|it| it.leader.is_some());
-        let number = self.current.filter(is_led).unwrap_or_else(|| self.switch(partitions));
+        let led = self.current.filter(|number| {
+            partitions.get(*number as usize).is_some_and(|it| it.leader.is_some())
+        });
+        let number = led.unwrap_or_else(|| self.switch(partitions));
         self.switch(partitions);
         number
     }

@@ -58,8 +58,9 @@ impl Membership {
         }
         let Some(node) = self.coordinator else {
             let Some(node) = cluster.any_ready_node(now) else { return now + self.backoff };
-            let find = |version| find_coordinator(CoordinatorType::Group, &self.group, version);
-            cluster.send(node, Purpose::Coordinator, now, find);
+            cluster.send(node, Purpose::Coordinator, now, |version| {
+                find_coordinator(CoordinatorType::Group, &self.group, version)
+            });
             self.due = None;
             return Instant::FAR_FUTURE;
         };

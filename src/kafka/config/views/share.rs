@@ -77,7 +77,6 @@ pub struct ShareConsumerConfig {
 
 impl ShareConfig {
     pub(super) fn of(settings: &Settings) -> Self {
-        let of_topic = |name| settings.int(&format!("share.coordinator.state.topic.{name}"));
         ShareConfig {
             group: ShareGroupConfig {
                 session_timeout: settings.millis("group.share.session.timeout.ms"),
@@ -101,11 +100,14 @@ impl ShareConfig {
                 .usize("share.coordinator.snapshot.update.records.per.snapshot"),
             prune_interval: settings.millis("share.coordinator.state.topic.prune.interval.ms"),
             load_buffer_bytes: settings.usize("share.coordinator.load.buffer.size"),
-            topic_compression: of_topic("compression.codec") as i16,
-            topic_partitions: of_topic("num.partitions") as i32,
-            topic_replication_factor: of_topic("replication.factor") as i16,
-            topic_segment_bytes: of_topic("segment.bytes") as u32,
-            topic_min_insync_replicas: of_topic("min.isr") as i32,
+            topic_compression: settings.int("share.coordinator.state.topic.compression.codec")
+                as i16,
+            topic_partitions: settings.int("share.coordinator.state.topic.num.partitions") as i32,
+            topic_replication_factor: settings
+                .int("share.coordinator.state.topic.replication.factor")
+                as i16,
+            topic_segment_bytes: settings.int("share.coordinator.state.topic.segment.bytes") as u32,
+            topic_min_insync_replicas: settings.int("share.coordinator.state.topic.min.isr") as i32,
         }
     }
 

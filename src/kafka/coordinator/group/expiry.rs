@@ -58,8 +58,8 @@ impl GroupCoordinator {
             if self.writes.concern(id.as_str()) {
                 continue;
             }
-            let is_read = |topic: &str| group.is_subscribed_to(topic);
-            let expired = self.expired(now, id, &CountsFrom::Commit, is_read);
+            let expired =
+                self.expired(now, id, &CountsFrom::Commit, |topic| group.is_subscribed_to(topic));
             let kept = self.offsets.partitions(id.as_str()).len() > expired.len();
             offsets.extend(expired.into_iter().map(|partition| (id.clone(), partition)));
             if !kept && group.members.is_empty() {

@@ -47,8 +47,8 @@ impl GroupCoordinator {
             return;
         }
         self.groups.remove(&id);
-        let new = || Arc::new(ConsumerGroup::new(id.clone()));
-        let group = self.consumer_groups.entry(id.clone()).or_insert_with(new);
+        let group = self.consumer_groups.entry(id.clone());
+        let group = group.or_insert_with(|| Arc::new(ConsumerGroup::new(id.clone())));
         Arc::make_mut(group).apply(record);
     }
 

@@ -168,25 +168,24 @@ impl ConsumerRecord {
             return Ok(None);
         }
         let group = GroupId::from(key.text()?.as_str());
-        let has_read = |value: Bytes| Reader::value(&VALUE, value);
         let record = match key.version {
             kind::TOPICS => ConsumerRecord::Topics(value.map(|_| ())),
             kind::GROUP => {
-                let value = value.map(has_read).transpose()?.map(GroupEpoch::decode);
+                let value = value.map(reader).transpose()?.map(GroupEpoch::decode);
                 ConsumerRecord::Group(value.transpose()?)
             }
             kind::TARGET => {
-                let value = value.map(has_read).transpose()?.map(TargetEpoch::decode);
+                let value = value.map(reader).transpose()?.map(TargetEpoch::decode);
                 ConsumerRecord::Target(value.transpose()?)
             }
             kind::PATTERN => {
                 let pattern = key.text()?;
-                let value = value.map(has_read).transpose()?.map(MatchingTopics::decode);
+                let value = value.map(reader).transpose()?.map(MatchingTopics::decode);
                 ConsumerRecord::Pattern(pattern, value.transpose()?)
             }
             kind => {
                 let member = MemberId::from(key.text()?.as_str());
-                let value = value.map(has_read).transpose()?;
+                let value = value.map(reader).transpose()?;
                 ConsumerRecord::of_member(kind, member, value)?
             }
         };
@@ -441,4 +440,8 @@ fn take_owned(value: &mut Reader, epoch: i32) -> Result<Owned, RecordError> {
         topics.push((topic, numbers.into_iter().zip(epochs).collect()));
     }
     Ok(topics.into_iter().collect())
+}
+
+fn reader(value: Bytes) -> Result<Reader, RecordError> {
+    Reader::value(&VALUE, value)
 }

@@ -152,10 +152,6 @@ impl ShareCoordinator {
         if known.is_some() || !needs_state {
             self.check(key)?;
         }
-        let uninitialized = |what: &str| {
-            let message = format!("{what} operation on uninitialized share partition not allowed.");
-            Err(Refusal::new(ResponseError::InvalidRequest, message))
-        };
         match (operation, known) {
             (StateOperation::Summarize, _) | (StateOperation::Delete, None) => Ok(None),
             (StateOperation::Delete, Some(_)) => Ok(Some(StateRecord::Tombstone)),
@@ -365,4 +361,9 @@ impl Coordinator for ShareCoordinator {
             effects.push(Effect::Do(Pruning::Finish));
         }
     }
+}
+
+fn uninitialized<T>(what: &str) -> Result<T, Refusal> {
+    let message = format!("{what} operation on uninitialized share partition not allowed.");
+    Err(Refusal::new(ResponseError::InvalidRequest, message))
 }

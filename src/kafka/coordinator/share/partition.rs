@@ -228,7 +228,6 @@ impl SharePartition {
     }
 
     fn check_held(&self, member: &MemberId, it: &Acknowledgement) -> Result<(), Refusal> {
-        let invalid = |message: &str| Err(Refusal::new(ResponseError::InvalidRecordState, message));
         if self.runs.is_empty() {
             return invalid(
                 "Batch record not found. The request batch offsets are not found in the cache.",
@@ -400,4 +399,8 @@ fn check_form(acknowledgements: &[Acknowledgement]) -> Result<(), Refusal> {
         before = *last;
     }
     Ok(())
+}
+
+fn invalid(message: &str) -> Result<(), Refusal> {
+    Err(Refusal::new(ResponseError::InvalidRecordState, message))
 }

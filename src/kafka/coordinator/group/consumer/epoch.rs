@@ -54,12 +54,12 @@ impl Draft<'_> {
 
     /// Returns the task of the assignor. `topics` are those that each member reads.
     fn problem(&self, topics: Vec<SortedSet<Uuid>>) -> Problem<'_> {
-        let count = |id: Uuid| {
+        let all: SortedSet<Uuid> = topics.iter().flatten().copied().collect();
+        let counts = all.into_iter().filter_map(|id| {
             let topic = self.image().topic_by_id(id)?;
             Some((id, i32::try_from(topic.partitions.len()).ok()?))
-        };
-        let all: SortedSet<Uuid> = topics.iter().flatten().copied().collect();
-        let counts: SortedMap<Uuid, i32> = all.into_iter().filter_map(count).collect();
+        });
+        let counts: SortedMap<Uuid, i32> = counts.collect();
         // After an upgrade the targets are what the assignor of a client made. It may have given a partition to several
         // members, or one that does not exist.
         let mut given = BTreeSet::new();

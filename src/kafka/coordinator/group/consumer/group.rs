@@ -156,8 +156,8 @@ impl ConsumerGroup {
     }
 
     fn member_mut(&mut self, id: &MemberId) -> &mut Member {
-        let new = || Arc::new(Member::new(id.clone()));
-        Arc::make_mut(self.members.entry(id.clone()).or_insert_with(new))
+        let member = self.members.entry(id.clone());
+        Arc::make_mut(member.or_insert_with(|| Arc::new(Member::new(id.clone()))))
     }
 
     /// Frees the instance id of a member that leaves, or that may name another one.
@@ -173,12 +173,12 @@ impl ConsumerGroup {
 
     /// Returns the records that delete the group.
     pub(crate) fn tombstones(&self) -> Vec<ConsumerRecord> {
-        let members = || self.members.keys().cloned();
+        let members = self.members.keys().cloned();
         let mut records: Vec<ConsumerRecord> =
-            members().map(|member| ConsumerRecord::Assignment(member, None)).collect();
-        records.extend(members().map(|member| ConsumerRecord::MemberTarget(member, None)));
+            members.clone().map(|member| ConsumerRecord::Assignment(member, None)).collect();
+        records.extend(members.clone().map(|member| ConsumerRecord::MemberTarget(member, None)));
         records.push(ConsumerRecord::Target(None));
-        records.extend(members().map(|member| ConsumerRecord::Member(member, None)));
+        records.extend(members.map(|member| ConsumerRecord::Member(member, None)));
         let patterns = self.patterns.keys().cloned();
         records.extend(patterns.map(|pattern| ConsumerRecord::Pattern(pattern, None)));
         records.push(ConsumerRecord::Topics(None));

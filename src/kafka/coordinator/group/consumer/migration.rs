@@ -171,9 +171,10 @@ impl ConsumerGroup {
 
     /// Returns the records that make a converted group.
     pub(super) fn records(&self) -> Vec<ConsumerRecord> {
-        let members = || self.members.values();
-        let details =
-            members().map(|it| ConsumerRecord::Member(it.id.clone(), Some(it.details.clone())));
+        let details = self
+            .members
+            .values()
+            .map(|it| ConsumerRecord::Member(it.id.clone(), Some(it.details.clone())));
         let mut records: Vec<ConsumerRecord> = details.collect();
         records.push(ConsumerRecord::Group(Some(self.epoch)));
         records.extend(self.targets.iter().map(|(member, target)| {
@@ -181,7 +182,8 @@ impl ConsumerGroup {
         }));
         records.push(ConsumerRecord::Target(Some(self.target)));
         records.extend(
-            members()
+            self.members
+                .values()
                 .map(|it| ConsumerRecord::Assignment(it.id.clone(), Some(it.assignment.clone()))),
         );
         records

@@ -22,18 +22,16 @@ pub(super) fn check(
     let epoch = body.member_epoch;
     let needs_id =
         request.caller.api_version >= OWN_ID_SINCE || epoch > JOINING || epoch == LEAVING;
-    let is_blank =
-        |text: &Option<_>| text.as_deref().is_some_and(|text: &str| text.trim().is_empty());
     if needs_id && body.member_id.trim().is_empty() {
         return Err(invalid("MemberId can't be empty."));
     }
     if body.group_id.trim().is_empty() {
         return Err(invalid("GroupId can't be empty."));
     }
-    if is_blank(&body.instance_id) {
+    if is_blank(body.instance_id.as_deref()) {
         return Err(invalid("InstanceId can't be empty."));
     }
-    if is_blank(&body.rack_id) {
+    if is_blank(body.rack_id.as_deref()) {
         return Err(invalid("RackId can't be empty."));
     }
     match epoch {
@@ -86,4 +84,8 @@ fn fits(request: &Request<ConsumerGroupHeartbeatRequest>) -> bool {
         .chain(optional.into_iter().flatten().map(|text| &**text))
         .chain(topics.map(|topic| topic.as_str()))
         .all(fits_record)
+}
+
+fn is_blank(text: Option<&str>) -> bool {
+    text.is_some_and(|text| text.trim().is_empty())
 }

@@ -18,10 +18,10 @@ pub fn find_topics(
     let found = patterns.iter().map(|text| {
         // An invalid one matches nothing. Only a log of another release can have one.
         let pattern = Pattern::new(text);
-        let matches = |name: &&&TopicName| {
-            pattern.as_ref().is_some_and(|pattern| pattern.matches(name.as_str()))
-        };
-        let topics = topics.iter().filter(matches).map(|name| TopicName::clone(name));
+        let topics = topics
+            .iter()
+            .filter(|name| pattern.as_ref().is_some_and(|it| it.matches(name.as_str())));
+        let topics = topics.map(|name| TopicName::clone(name));
         (text.clone(), topics.collect())
     });
     found.collect()

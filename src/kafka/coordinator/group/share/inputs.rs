@@ -130,11 +130,9 @@ impl GroupCoordinator {
         effects: &mut Vec<Effect>,
     ) {
         if change.records.is_empty() {
-            let reply = |it: Deferred| Effect::Reply {
-                request: it.request,
-                response: self.read(it.answer),
-            };
-            return effects.extend(answer.map(reply));
+            let reply = answer
+                .map(|it| Effect::Reply { request: it.request, response: self.read(it.answer) });
+            return effects.extend(reply);
         }
         let records = change.records.iter().map(|record| record.encode(&change.id));
         let content = Content::Records(records.collect());

@@ -11,8 +11,8 @@ pub(super) fn assign(problem: &Problem<'_>) -> Vec<Partitions> {
     let mut order: Vec<usize> = (0..readers.len()).collect();
     order.sort_by_key(|index| rank(&readers[*index]));
     for (topic, count) in &problem.topics {
-        let reads = |index: &usize| readers[*index].topics.contains(topic);
-        let sharing: Vec<usize> = order.iter().copied().filter(reads).collect();
+        let sharing: Vec<usize> =
+            order.iter().copied().filter(|index| readers[*index].topics.contains(topic)).collect();
         let share = count / sharing.len().max(1) as i32;
         let mut with_one_more = count % sharing.len().max(1) as i32;
         let mut next = 0;

@@ -134,9 +134,10 @@ impl Work {
 
 /// Compares ids as Java does, for which their halves are signed.
 fn compare_ids(one: Uuid, other: Uuid) -> Ordering {
-    let signed = |id: Uuid| {
-        let (high, low) = id.as_u64_pair();
-        (high.cast_signed(), low.cast_signed())
-    };
     signed(one).cmp(&signed(other))
+}
+
+fn signed(id: Uuid) -> (i64, i64) {
+    let (high, low) = id.as_u64_pair();
+    (high.cast_signed(), low.cast_signed())
 }
