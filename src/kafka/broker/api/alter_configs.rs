@@ -6,17 +6,17 @@ use kafka_protocol::messages::{
 };
 use retrial_controller::replacement;
 
-use crate::api::config_resources::{put_back, take_fixed};
+use crate::api::config_resources::{put_back, take_refused};
 use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 2 };
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let mut request: AlterConfigsRequest = call.request_to_keep()?;
-    let fixed = take_fixed(services, call, &mut request.resources, key, replacement);
+    let refused = take_refused(services, call, &mut request.resources, key, replacement);
     let mut response =
         services.quorum.ask_controller(request, Controller::handle_alter_configs).await?;
-    put_back(&mut response.responses, fixed, |asked, (code, message)| {
+    put_back(&mut response.responses, refused, |asked, (code, message)| {
         AlterConfigsResourceResponse::default()
             .with_resource_type(asked.resource_type)
             .with_resource_name(asked.resource_name)

@@ -50,7 +50,11 @@ pub(crate) fn check_config(
 
 /// Departure: settings of client metrics and loggers are not served.
 pub(crate) fn unsupported(kind: i8) -> Refusal {
-    (ResponseError::InvalidRequest, format!("Unsupported resource type: {kind}"))
+    invalid(format!("Unsupported resource type: {kind}"))
+}
+
+fn invalid(message: String) -> Refusal {
+    (ResponseError::InvalidRequest, message)
 }
 
 /// Checks a change of a broker's settings, or of all brokers', before the controller takes it
@@ -61,14 +65,13 @@ fn check_broker(
     name: &str,
     change: Result<ConfigChange, Refusal>,
 ) -> Result<(), Refusal> {
-    let refuse = |message: String| (ResponseError::InvalidRequest, message);
     let change = change?;
     let own = services.config.broker_id.0;
     match name.parse::<i32>() {
         _ if name.is_empty() => {}
-        Err(_) => return Err(refuse(format!("Node id must be an integer, but it is: {name}"))),
+        Err(_) => return Err(invalid(format!("Node id must be an integer, but it is: {name}"))),
         Ok(id) if id != own && call.client.sender == Sender::Client => {
-            return Err(refuse(format!(
+            return Err(invalid(format!(
                 "Unexpected broker id, expected {own}, but received {name}"
             )));
         }
@@ -81,31 +84,32 @@ fn check_broker(
     if !name.is_empty() {
         layers.own = image.broker_config(name);
     }
-    check_changes(layers, name.is_empty(), &after).map_err(refuse)?;
+    check_changes(layers, name.is_empty(), &after).map_err(invalid)?;
     let brings_certificates = after.keys().any(|name| changes_certificates(name));
     if let Some(tls) = services.tls.as_ref().filter(|_| brings_certificates) {
         let settings = BrokerLayers { own: Some(&after), ..layers }.now();
         tls.renewed(&settings).map_err(|reason| {
             let problem =
                 format!("Validation of dynamic config update of SSLFactory failed: {reason}");
-            refuse(refused_change(&problem))
+            invalid(refused_change(&problem))
         })?;
     }
     Ok(())
 }
 
-/// A resource whose settings are not the controller's to change, where it stands in the request, and why.
-pub(crate) type Fixed<R> = Vec<(usize, R, Refusal)>;
+/// The resources that this broker refuses to change, each with its place in the request and the reason.
+pub(crate) type RefusedResources<R> = Vec<(usize, R, Refusal)>;
 
-/// Takes these out of a request, and those that the client may not change, so that the controller gets the others.
-pub(crate) fn take_fixed<R>(
+/// Takes the resources out of a request that the client may not change, or whose change is invalid. The controller gets
+/// the others.
+pub(crate) fn take_refused<R>(
     services: &Services,
     call: &Call<'_>,
     resources: &mut Vec<R>,
     key: impl Fn(&R) -> (i8, &StrBytes),
     change: impl Fn(&R) -> Result<ConfigChange, Refusal>,
-) -> Fixed<R> {
-    let mut fixed = Vec::new();
+) -> RefusedResources<R> {
+    let mut refused = Vec::new();
     for (index, asked) in std::mem::take(resources).into_iter().enumerate() {
         let (kind, name) = key(&asked);
         let mut checked = check_config(call, Operation::AlterConfigs, kind, name);
@@ -113,20 +117,20 @@ pub(crate) fn take_fixed<R>(
             checked = check_broker(services, call, name, change(&asked));
         }
         match checked {
-            Err(refusal) => fixed.push((index, asked, refusal)),
+            Err(refusal) => refused.push((index, asked, refusal)),
             Ok(()) => resources.push(asked),
         }
     }
-    fixed
+    refused
 }
 
-/// Puts the answers about them where they belong among the others', in order.
+/// Adds the answers for refused resources to those of the controller, in the order of the request.
 pub(crate) fn put_back<R, A>(
     answers: &mut Vec<A>,
-    fixed: Fixed<R>,
-    refused: impl Fn(R, Refusal) -> A,
+    refused: RefusedResources<R>,
+    answer: impl Fn(R, Refusal) -> A,
 ) {
-    for (index, asked, refusal) in fixed {
-        answers.insert(index.min(answers.len()), refused(asked, refusal));
+    for (index, asked, refusal) in refused {
+        answers.insert(index.min(answers.len()), answer(asked, refusal));
     }
 }

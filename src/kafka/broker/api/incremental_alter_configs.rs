@@ -6,17 +6,17 @@ use kafka_protocol::messages::{
 };
 use retrial_controller::adjustments;
 
-use crate::api::config_resources::{put_back, take_fixed};
+use crate::api::config_resources::{put_back, take_refused};
 use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 1 };
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let mut request: IncrementalAlterConfigsRequest = call.request_to_keep()?;
-    let fixed = take_fixed(services, call, &mut request.resources, key, adjustments);
+    let refused = take_refused(services, call, &mut request.resources, key, adjustments);
     let handle = Controller::handle_incremental_alter_configs;
     let mut response = services.quorum.ask_controller(request, handle).await?;
-    put_back(&mut response.responses, fixed, |asked, (code, message)| {
+    put_back(&mut response.responses, refused, |asked, (code, message)| {
         AlterConfigsResourceResponse::default()
             .with_resource_type(asked.resource_type)
             .with_resource_name(asked.resource_name)

@@ -31,7 +31,7 @@ pub(crate) const VERSIONS: VersionRange = VersionRange { min: 1, max: 2 };
 /// `ShareAcquireMode.RECORD_LIMIT`
 const RECORD_LIMIT: i64 = 1;
 
-type Found = BTreeMap<Place, Result<Acquisition, ResponseError>>;
+type Acquisitions = BTreeMap<Place, Result<Acquisition, ResponseError>>;
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let request: ShareFetchRequest = call.request()?;
@@ -130,8 +130,8 @@ async fn wait_for_records(
     (group, member): &SessionKey,
     request: &ShareFetchRequest,
     places: Vec<Place>,
-) -> Found {
-    let mut found = Found::new();
+) -> Acquisitions {
+    let mut found = Acquisitions::new();
     let mut open = Vec::new();
     for place in places {
         let partition = shares::partition(services, call, place);
@@ -160,7 +160,7 @@ fn look(
     open: &[(Place, Arc<Led>)],
     holder: &Holder,
     mut budget: Budget,
-    found: &mut Found,
+    found: &mut Acquisitions,
 ) -> bool {
     for (place, led) in open {
         if budget.wish.max_records <= 0 {

@@ -31,7 +31,7 @@ pub(crate) fn remove_deleted(context: &Context, log: &mut Log) {
     }
 }
 
-/// A file that was in the directory of a deleted topic is gone already.
+/// Removes the paths now. A file that was in the directory of a deleted topic is gone already.
 fn remove(context: &Context, paths: Vec<String>) {
     for path in paths {
         match context.disk.remove(&path) {
@@ -86,16 +86,15 @@ pub(crate) fn resume_removals(context: &Context, delay: Duration) {
 
 /// Returns a name that no directory has. A partition may have come back and gone again before its first directory was
 /// removed. Long names of topics are cut (`LocalLog.logDirNameWithSuffixCappedLength`).
-fn free_name(context: &Context, id: &TopicPartition, topic_id: Uuid, end: &str) -> String {
-    let name = |turn: u32| {
+fn free_name(context: &Context, id: &TopicPartition, topic_id: Uuid, suffix: &str) -> String {
+    let mut names = (0..).map(|turn: u32| {
         let turn = if turn == 0 { String::new() } else { format!("-{turn}") };
-        let rest = format!("-{}.{}{turn}{end}", id.partition, topic_id.simple());
+        let rest = format!("-{}.{}{turn}{suffix}", id.partition, topic_id.simple());
         let topic = id.topic.as_str();
         // Legal names are ASCII.
         format!("{}{rest}", &topic[..topic.len().min(MAX_NAME - rest.len())])
-    };
-    let is_free = |name: &String| context.disk.list(name).is_err();
-    (0..).map(name).find(is_free).expect("the disk has not that many")
+    });
+    names.find(|name| context.disk.list(name).is_err()).expect("the disk has not that many")
 }
 
 fn move_dir(context: &Context, from: &str, to: &str) -> Result<(), LogError> {

@@ -33,7 +33,7 @@ const ID_LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz
 const ID_LENGTH: usize = 22;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum State {
+enum MemberState {
     /// The member has not joined yet, has left, or was fenced. The next poll gives up its partitions, and joins.
     Outside,
     Joining,
@@ -43,7 +43,7 @@ enum State {
 }
 
 pub(crate) struct ConsumerMember {
-    state: State,
+    state: MemberState,
     /// The member's id, which it keeps for life (KIP-1082), and its last epoch in the group.
     generation: Generation,
     reconciliation: Reconciliation,
@@ -67,7 +67,7 @@ impl ConsumerMember {
             (0..ID_LENGTH).map(|_| ID_LETTERS[usize::from(rng.random::<u8>()) % ID_LETTERS.len()]);
         let id: String = letters.map(char::from).collect();
         ConsumerMember {
-            state: State::Outside,
+            state: MemberState::Outside,
             generation: Generation { member: id.as_str().into(), ..Generation::none() },
             reconciliation: Reconciliation::default(),
             told: None,
@@ -101,14 +101,14 @@ impl ConsumerMember {
         }
         match self.state {
             // The answers to an earlier membership must not count for the next one.
-            State::Outside if self.in_flight == 0 => {
-                self.state = State::Joining;
+            MemberState::Outside if self.in_flight == 0 => {
+                self.state = MemberState::Joining;
                 self.reconciliation = Reconciliation::default();
                 self.told = None;
                 self.next_at = cx.now;
                 cx.wake_task();
             }
-            State::Joined if !self.reconciliation.is_done(self.generation.id) => {
+            MemberState::Joined if !self.reconciliation.is_done(self.generation.id) => {
                 return Ok(self.reconcile(cx, coordinator, commits));
             }
             _ => {}
@@ -161,7 +161,7 @@ impl ConsumerMember {
             request.subscribed_topic_names =
                 Some(self.told.iter().flatten().map(wire_name).collect());
         }
-        let epoch = if self.state == State::Joining { JOINING } else { self.generation.id };
+        let epoch = if self.state == MemberState::Joining { JOINING } else { self.generation.id };
         self.send(cx, node, epoch, request);
     }
 
@@ -197,7 +197,7 @@ impl ConsumerMember {
         };
         match error {
             ClientError::Broker(code @ (E::FencedMemberEpoch | E::UnknownMemberId)) => {
-                self.fenced(cx, code, State::Outside);
+                self.fenced(cx, code, MemberState::Outside);
             }
             error if error.is_retriable() => {
                 self.told = None;
@@ -209,7 +209,7 @@ impl ConsumerMember {
     }
 
     fn accepted(&mut self, cx: &mut Context, response: ConsumerGroupHeartbeatResponse) {
-        self.state = State::Joined;
+        self.state = MemberState::Joined;
         self.generation.id = GenerationId(response.member_epoch);
         cx.fetches_as = Some(self.generation.clone());
         self.failures = 0;
@@ -222,8 +222,8 @@ impl ConsumerMember {
     }
 
     /// Ends the membership, because the coordinator does not accept it.
-    fn fenced(&mut self, cx: &mut Context, error: ResponseError, next: State) {
-        if self.state == State::Joined {
+    fn fenced(&mut self, cx: &mut Context, error: ResponseError, next: MemberState) {
+        if self.state == MemberState::Joined {
             let reason = LeaveReason::Fenced(exception_of(error).into());
             cx.events.emit(|| ClientEvent::LeftGroup { reason });
         }
@@ -233,13 +233,13 @@ impl ConsumerMember {
     /// Stops the heartbeats for good. The application must close the consumer.
     fn fail(&mut self, cx: &mut Context, error: ClientError) {
         match error {
-            ClientError::Broker(code) => self.fenced(cx, code, State::Fatal),
-            _ => self.end(cx, State::Fatal),
+            ClientError::Broker(code) => self.fenced(cx, code, MemberState::Fatal),
+            _ => self.end(cx, MemberState::Fatal),
         }
         self.failure = Some(error);
     }
 
-    fn end(&mut self, cx: &mut Context, next: State) {
+    fn end(&mut self, cx: &mut Context, next: MemberState) {
         self.state = next;
         cx.fetches_as = None;
         cx.wake_app();
@@ -258,7 +258,7 @@ impl Member for ConsumerMember {
     /// Outside of its group Java commits without an epoch. The coordinator accepts that if the group is empty.
     fn generation_for_commit(&self, cx: &Context) -> Result<Generation> {
         match (self.state, cx.config.library) {
-            (State::Joined, _) => Ok(self.generation.clone()),
+            (MemberState::Joined, _) => Ok(self.generation.clone()),
             (_, ClientLibrary::Librdkafka) => Err(ClientError::CommitFailed),
             _ => Ok(Generation { id: Generation::none().id, ..self.generation.clone() }),
         }
@@ -284,11 +284,11 @@ impl Member for ConsumerMember {
     }
 
     fn is_stable(&self) -> bool {
-        self.state == State::Joined
+        self.state == MemberState::Joined
     }
 
     fn is_lost(&self) -> bool {
-        matches!(self.state, State::Outside | State::Fatal)
+        matches!(self.state, MemberState::Outside | MemberState::Fatal)
     }
 
     fn is_leaving(&self) -> bool {
@@ -338,6 +338,6 @@ impl Member for ConsumerMember {
             Some(_) if !is_static => ClientEvent::LeftGroup { reason },
             _ => ClientEvent::WentSilent { reason },
         });
-        self.end(cx, State::Outside);
+        self.end(cx, MemberState::Outside);
     }
 }

@@ -95,15 +95,15 @@ impl Producer {
         let mut ticket = None;
         let result = poll_fn(|cx| {
             let mut sender = self.shared.lock();
-            let step = self.try_append(&mut sender, record, &mut ticket);
-            if let Step::Done(result) = step {
+            let attempt = self.try_append(&mut sender, record, &mut ticket);
+            if let Attempt::Done(result) = attempt {
                 return Poll::Ready(result);
             }
             sender.batches.waiters.add(cx.waker());
             drop(sender);
             let clock = &self.shared.clock;
             let timer = timer.get_or_insert_with(|| LazyTimer::new(clock.clone()));
-            timer.poll_until(cx, deadline).map(|()| Err(self.gave_up_waiting(&step, record)))
+            timer.poll_until(cx, deadline).map(|()| Err(self.gave_up_waiting(&attempt, record)))
         })
         .await;
         if ticket.is_some() {
@@ -122,35 +122,35 @@ impl Producer {
         sender: &mut Sender,
         record: &ProducerRecord,
         ticket: &mut Option<u64>,
-    ) -> Step {
+    ) -> Attempt {
         if sender.lifecycle != Lifecycle::Running {
-            return Step::Done(Err(ClientError::Closed));
+            return Attempt::Done(Err(ClientError::Closed));
         }
         if let Some(error) = sender.fatal() {
-            return Step::Done(Err(error.clone()));
+            return Attempt::Done(Err(error.clone()));
         }
         if let Some(Err(error)) = sender.transactions.as_ref().map(Transactions::check_send) {
-            return Step::Done(Err(error));
+            return Attempt::Done(Err(error));
         }
         let partitions = match self.known_partitions(sender, &record.topic) {
             Ok(Some(count)) => count,
-            Ok(None) => return Step::AwaitMetadata,
-            Err(error) => return Step::Done(Err(error)),
+            Ok(None) => return Attempt::AwaitMetadata,
+            Err(error) => return Attempt::Done(Err(error)),
         };
         if let Some(partition) = record.partition
             && partition >= partitions
         {
             sender.cluster.metadata_mut().request_update();
             sender.waker.wake_by_ref();
-            return Step::AwaitMetadata;
+            return Attempt::AwaitMetadata;
         }
         if let Err(error) = self.check_size(record) {
-            return Step::Done(Err(error));
+            return Attempt::Done(Err(error));
         }
         if let Some(limit) = self.config.max_buffered
             && sender.batches.accumulator.records() >= limit
         {
-            return Step::Done(Err(ClientError::QueueFull));
+            return Attempt::Done(Err(ClientError::QueueFull));
         }
         let key = record.key.as_deref().filter(|_| !self.config.partitioner_ignore_keys);
         let partition =
@@ -168,15 +168,15 @@ impl Producer {
                 if news == SenderNews::Yes {
                     sender.waker.wake_by_ref();
                 }
-                Step::Done(Ok(future))
+                Attempt::Done(Ok(future))
             }
             Appended::MemoryFull if self.config.library == ClientLibrary::Librdkafka => {
-                Step::Done(Err(ClientError::QueueFull))
+                Attempt::Done(Err(ClientError::QueueFull))
             }
             Appended::MemoryFull => {
                 // A wait for memory makes all batches due at once.
                 sender.waker.wake_by_ref();
-                Step::AwaitMemory
+                Attempt::AwaitMemory
             }
         }
     }
@@ -188,7 +188,7 @@ impl Producer {
         if known > 0 {
             return Ok(Some(i32::try_from(known).unwrap_or(i32::MAX)));
         }
-        if metadata.error(topic) == Some(kafka_protocol::ResponseError::InvalidTopicException) {
+        if metadata.error(topic) == Some(ResponseError::InvalidTopicException) {
             return Err(ClientError::InvalidTopic(topic.to_string()));
         }
         // Refreshes go on asking for a topic that does not exist yet.
@@ -208,9 +208,9 @@ impl Producer {
         }
     }
 
-    fn gave_up_waiting(&self, step: &Step, record: &ProducerRecord) -> ClientError {
-        match step {
-            Step::AwaitMemory => ClientError::BufferExhausted,
+    fn gave_up_waiting(&self, attempt: &Attempt, record: &ProducerRecord) -> ClientError {
+        match attempt {
+            Attempt::AwaitMemory => ClientError::BufferExhausted,
             _ => ClientError::Timeout(format!(
                 "topic {} not present in metadata after max.block.ms",
                 record.topic
@@ -232,8 +232,7 @@ impl Producer {
     }
 
     /// Sends the remaining records, for at most `timeout`; records not acknowledged by then fail with `Closed`. An open
-    /// transaction is aborted.
-    /// `Duration::ZERO` aborts at once.
+    /// transaction is aborted. `Duration::ZERO` aborts at once.
     pub async fn close(self, timeout: Duration) {
         let deadline = self.shared.clock.now() + timeout;
         {
@@ -286,8 +285,8 @@ impl Drop for Flushing<'_> {
     }
 }
 
-/// The state of an append.
-enum Step {
+/// The result of one attempt to append a record.
+enum Attempt {
     Done(Result<SendFuture>),
     AwaitMetadata,
     AwaitMemory,
@@ -309,7 +308,7 @@ impl SenderTask {
             if sender.lifecycle == Lifecycle::Closed {
                 return Poll::Ready(());
             }
-            let now: Instant = self.shared.clock.now();
+            let now = self.shared.clock.now();
             sender.cluster.poll(cx, now);
             let deadline = sender.run_once(now);
             if sender.lifecycle != Lifecycle::Closed

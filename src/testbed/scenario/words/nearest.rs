@@ -3,9 +3,9 @@
 /// Returns the nearest name, if it is near enough.
 pub fn nearest<'n>(wrong: &str, names: impl IntoIterator<Item = &'n str>) -> Option<&'n str> {
     // A third of the letters may differ, as in rustc. Jaro-Winkler also accepts the first half of a long name.
-    let allowed = (wrong.chars().count().max(3)) / 3;
+    let allowed = wrong.chars().count().max(3) / 3;
     let ranked = names.into_iter().map(|name| (strsim::damerau_levenshtein(wrong, name), name));
-    let (best, name) = ranked.min_by(|a, b| a.0.cmp(&b.0).then(a.1.cmp(b.1)))?;
+    let (best, name) = ranked.min()?;
     (best <= allowed || strsim::jaro_winkler(wrong, name) > 0.9).then_some(name)
 }
 

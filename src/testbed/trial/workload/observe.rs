@@ -22,6 +22,7 @@ impl ClientRecorder {
         self.machines.record_of_program(&self.node, cause, kind)
     }
 
+    /// Records an error that a call of the client returned.
     pub(crate) fn error(&self, error: &ClientError) {
         let name = error.exception_name().into();
         self.observe(ClientEvent::Error { name, message: error.to_string().into() });
