@@ -11,6 +11,7 @@ use crate::{
 #[derive(Clone)]
 pub struct Context(Arc<Surroundings>);
 
+/// The parts behind a [`Context`].
 pub struct Surroundings {
     pub runtime: Arc<Runtime>,
     /// The settings of the node's start.

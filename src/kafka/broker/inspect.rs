@@ -51,10 +51,12 @@ impl Inspector {
 }
 
 impl InspectedPartition {
+    /// Returns the log start offset.
     pub fn start_offset(&self) -> Offset {
         self.1.log().start_offset()
     }
 
+    /// Returns the log end offset.
     pub fn end_offset(&self) -> Offset {
         self.1.log().end_offset()
     }

@@ -12,6 +12,7 @@ use crate::prelude::*;
 /// The bytes that are read and sent at once: large enough that calls cost little, small enough for a cache.
 const CHUNK_BYTES: usize = 64 * 1024;
 
+/// An encoded response, in the parts in which it is sent.
 #[derive(Default)]
 pub struct Response {
     parts: VecDeque<Part>,

@@ -20,6 +20,7 @@ use crate::{
     transactions::{coordinators::Transactions, verification::Verification},
 };
 
+/// The parts of a node that handlers use.
 pub struct Services {
     pub context: Context,
     /// `None` if clients connect without TLS.

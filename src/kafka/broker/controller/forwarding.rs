@@ -41,6 +41,7 @@ pub struct NewTopic {
     pub config: Vec<(String, Option<String>)>,
 }
 
+/// Something that the broker asks of the controller by itself.
 #[derive(Debug)]
 pub enum Order {
     CreateTopic(NewTopic),

@@ -5,6 +5,7 @@ use retrial_controller::PRODUCER_ID_BLOCK;
 
 use crate::prelude::*;
 
+/// The block of producer ids that the controller gave this broker.
 pub struct ProducerIds {
     block: Lock<Block>,
     order_block: Box<dyn Fn() + Send + Sync>,

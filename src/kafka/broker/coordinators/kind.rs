@@ -13,6 +13,7 @@ pub struct NewMetadata<'a> {
     pub has_new_topics: bool,
 }
 
+/// The differences between the coordinators of groups, transactions and share groups.
 pub trait Kind: Send + Sync + Sized + 'static {
     type Coordinator: Coordinator;
 

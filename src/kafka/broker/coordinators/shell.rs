@@ -15,6 +15,7 @@ use crate::{
     storage::logs::Logs,
 };
 
+/// One coordinator for each partition of an internal topic that this broker leads.
 pub struct Coordinators<K: Kind> {
     surroundings: Arc<Surroundings<K>>,
     partitions: Arc<Partitions>,

@@ -25,6 +25,7 @@ pub enum TopicKey {
     Id(Uuid),
 }
 
+/// A partition as the request names it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct PartitionKey {
     pub topic: TopicKey,

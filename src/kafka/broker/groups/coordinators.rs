@@ -24,6 +24,7 @@ use crate::{
 
 pub(crate) type Groups = Coordinators<GroupKind>;
 
+/// Makes the coordinators of `__consumer_offsets`.
 pub struct GroupKind {
     config: GroupConfig,
     compression: Compression,

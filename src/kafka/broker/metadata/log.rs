@@ -11,6 +11,7 @@ use crate::{events::Observer, prelude::*, runtime::runtime::Runtime};
 /// The pause between two flushes while another one is under way.
 const FLUSH_PAUSE: Duration = Duration::from_millis(1);
 
+/// This node's log of `__cluster_metadata`.
 pub struct MetadataLog {
     pub id: TopicPartition,
     runtime: Arc<Runtime>,

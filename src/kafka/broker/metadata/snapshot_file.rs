@@ -21,6 +21,7 @@ const FOOTER: i16 = 4;
 /// `ControlRecordUtils.SNAPSHOT_HEADER_CURRENT_VERSION`, `SNAPSHOT_FOOTER_CURRENT_VERSION`
 const VERSION: i16 = 0;
 
+/// Why a snapshot of the metadata cannot be read.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum SnapshotError {
     #[error("batch at byte {position}: {source}")]

@@ -19,6 +19,7 @@ use crate::{
 /// Bytes of the metadata log replayed at once.
 const REPLAY_BYTES: usize = 1 << 20;
 
+/// The metadata log, and the images that its records make.
 pub struct MetadataStore {
     pub log: Arc<MetadataLog>,
     node: BrokerId,

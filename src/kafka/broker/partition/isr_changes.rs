@@ -11,6 +11,7 @@ pub struct IsrChanges {
     more: Notify,
 }
 
+/// An ISR for which the leader of a partition wants to ask the controller.
 pub struct IsrChange {
     pub id: TopicPartition,
     pub topic_id: Uuid,

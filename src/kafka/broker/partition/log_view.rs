@@ -4,6 +4,7 @@ use retrial_replica::LogView;
 
 use crate::prelude::*;
 
+/// A log as its replica sees it.
 pub struct ReplicaLog<'a>(pub &'a Log);
 
 impl LogView for ReplicaLog<'_> {

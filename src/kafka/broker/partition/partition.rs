@@ -19,6 +19,7 @@ use crate::{
 /// The pause between two flushes while another one is under way.
 const FLUSH_PAUSE: Duration = Duration::from_millis(1);
 
+/// This broker's replica of a partition, with its log.
 pub struct Partition {
     pub id: TopicPartition,
     pub topic_id: Uuid,
@@ -119,6 +120,7 @@ pub enum WriteError {
 }
 
 impl WriteError {
+    /// Returns the error that the client gets.
     pub fn code(&self) -> ResponseError {
         match self {
             WriteError::Refused(code) => *code,
@@ -164,6 +166,7 @@ impl Partition {
         })
     }
 
+    /// Locks the log and the replica.
     pub fn lock(&self) -> StateGuard<'_> {
         let state = self.state.lock();
         StateGuard { state, mutations: &self.mutations }
@@ -175,6 +178,7 @@ impl Partition {
         self.mutations.load(Ordering::Relaxed)
     }
 
+    /// Takes the same lock, and shows the log alone.
     pub fn log(&self) -> LogGuard<'_> {
         LogGuard(self.lock())
     }
@@ -184,6 +188,7 @@ impl Partition {
         self.shared.replica_context(log)
     }
 
+    /// True if the topic was deleted, or this broker is no replica any more.
     pub fn is_retired(&self) -> bool {
         self.retired.load(Ordering::Relaxed)
     }

@@ -2,6 +2,7 @@
 
 use crate::{partition::partition::Partition, prelude::*};
 
+/// The partitions of which this broker has a replica.
 #[derive(Default)]
 pub struct Partitions {
     by_topic: Lock<SortedMap<TopicName, SortedMap<i32, Arc<Partition>>>>,
@@ -36,10 +37,12 @@ impl Partitions {
         }
     }
 
+    /// Returns them by topic and number.
     pub fn all(&self) -> Vec<Arc<Partition>> {
         self.lock().values().flat_map(SortedMap::values).cloned().collect()
     }
 
+    /// Lets each log forget the producers that were idle for `producer.id.expiration.ms`.
     pub fn expire_producers(&self, now: WallTime) {
         for partition in self.all() {
             partition.log().remove_expired_producers(now);

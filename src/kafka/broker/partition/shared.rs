@@ -9,6 +9,7 @@ use crate::{
     quotas::replication::ReplicationQuotas,
 };
 
+/// The parts of the broker that every partition needs.
 pub struct Shared {
     pub context: Context,
     pub brokers: Arc<dyn Brokers + Send + Sync>,

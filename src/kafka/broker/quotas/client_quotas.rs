@@ -26,6 +26,7 @@ pub enum Measure {
     Work,
 }
 
+/// The quotas of clients, and how much of them is used.
 pub struct ClientQuotas {
     /// False if no client has a quota, so that requests need no lock.
     is_set: AtomicBool,

@@ -31,6 +31,7 @@ impl Side {
     }
 }
 
+/// The rates at which throttled replicas are copied, as leader and as follower.
 pub struct ReplicationQuotas {
     node: BrokerId,
     windows: Windows,

@@ -7,6 +7,7 @@ use crate::{prelude::*, runtime::shutdown::Shutdown};
 
 type Job = BoxFuture<'static, ()>;
 
+/// The jobs that wait for the disk.
 #[derive(Default)]
 pub struct DiskQueue {
     queue: Lock<Queue>,

@@ -11,6 +11,7 @@ use crate::runtime::{
     timers::Timers,
 };
 
+/// The world of one node, with its timers and its disk queue.
 pub struct Runtime {
     pub clock: Arc<dyn Clock>,
     pub disk: Arc<dyn Disk>,
@@ -45,10 +46,12 @@ impl Runtime {
         self.tasks.spawn("disk-queue", Box::pin(disk_queue));
     }
 
+    /// Returns the time for deadlines, which never jumps.
     pub fn now(&self) -> Instant {
         self.clock.now()
     }
 
+    /// Returns the time for timestamps, which may jump.
     pub fn wall_time(&self) -> WallTime {
         self.clock.wall_time()
     }

@@ -17,6 +17,7 @@ pub enum Failure {
 /// Receives the first error that stops the node.
 type OnFailure = Box<dyn Fn(&Failure) + Send + Sync>;
 
+/// Tells all tasks that the node stops, and keeps the failure that stopped it.
 pub struct Shutdown {
     stopping: AtomicBool,
     failure: Lock<Option<Failure>>,

@@ -4,6 +4,7 @@
 
 use crate::prelude::*;
 
+/// A value for which tasks can wait.
 #[derive(Default, Debug)]
 pub struct Signal<T> {
     value: Lock<T>,

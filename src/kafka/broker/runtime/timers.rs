@@ -13,6 +13,7 @@ type Job = Box<dyn FnOnce() + Send>;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct TimerKey(Instant, u64);
 
+/// The jobs that wait for a time.
 #[derive(Default)]
 pub struct Timers {
     jobs: Lock<Jobs>,

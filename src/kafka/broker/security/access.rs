@@ -46,6 +46,7 @@ pub enum Access<'a> {
 }
 
 impl Access<'_> {
+    /// Returns the error if the client may not perform the operation on the resource.
     pub fn check(&self, operation: Operation, resource: Resource<'_>) -> Result<(), ResponseError> {
         match self {
             Access::Full => Ok(()),

@@ -19,6 +19,7 @@ use crate::{
 
 pub(crate) type ShareStates = Coordinators<ShareKind>;
 
+/// Makes the coordinators of `__share_group_state`, and prunes its partitions.
 pub struct ShareKind {
     config: ShareConfig,
     logs: Logs,

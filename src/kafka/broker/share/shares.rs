@@ -23,6 +23,7 @@ use crate::{
 /// The share partitions of one group, by their topic's id and their number.
 type OfGroup = BTreeMap<(Uuid, i32), Arc<Led>>;
 
+/// The share sessions of this broker, and the share partitions that it leads.
 pub struct Shares {
     pub(crate) persister: Arc<Persister>,
     pub(crate) errands: Errands,

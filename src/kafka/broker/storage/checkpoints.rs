@@ -56,6 +56,7 @@ impl CheckpointFiles {
     }
 }
 
+/// Writes the checkpoint files of the data directory.
 pub struct Checkpoints {
     context: Context,
     /// Weak, because each partition holds the checkpoints.
@@ -97,6 +98,7 @@ impl Checkpoints {
         self.store_high_watermarks().await;
     }
 
+    /// Writes `replication-offset-checkpoint`.
     pub async fn store_high_watermarks(&self) {
         let _turn = self.turn.lock().await;
         let Some(partitions) = self.partitions.upgrade() else { return };

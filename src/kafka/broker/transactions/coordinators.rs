@@ -17,6 +17,7 @@ use crate::{
 
 pub(crate) type Transactions = Coordinators<TransactionKind>;
 
+/// Makes the coordinators of `__transaction_state`.
 pub struct TransactionKind {
     config: TransactionConfig,
     policy: TransactionPolicy,

@@ -47,6 +47,7 @@ pub struct ConsumerRecords {
 }
 
 impl ConsumerRecords {
+    /// Returns the number of records of all partitions.
     pub fn count(&self) -> usize {
         self.partitions.iter().map(|partition| partition.records.len()).sum()
     }

@@ -48,6 +48,7 @@ impl Attributes {
         Attributes(bits)
     }
 
+    /// Returns the codec of the records, or an error for one that Kafka does not have.
     pub fn compression(self) -> Result<Compression, BatchError> {
         Compression::from_id(self.0 & 7).ok_or(BatchError::UnknownCompression(self.0 & 7))
     }
