@@ -73,7 +73,7 @@ fn every_served_api_has_one_handler_file_that_tells_its_versions() {
 }
 
 #[test]
-fn the_rule_of_handlers_sees_red() {
+fn a_breach_of_the_rule_of_handlers_is_seen() {
     let path = format!("{FOLDER}offset_fetch.rs");
     let text = |opening: &str| {
         format!(

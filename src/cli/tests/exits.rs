@@ -70,7 +70,7 @@ fn a_sweep_ends_with_the_gravest_code() {
 }
 
 #[test]
-fn nothing_run_is_not_green() {
+fn a_run_without_trials_does_not_succeed() {
     assert_eq!(Exit::of_tally(&tally(&[])), Exit::NotAsExpected);
 }
 

@@ -37,7 +37,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn values_return(value in any::<u32>()) {
+        fn unsigned_varints_survive_encoding(value in any::<u32>()) {
             let mut out = Vec::new();
             put(&mut out, value);
             let mut rest = &out[..];

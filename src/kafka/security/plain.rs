@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_users_password_opens() {
+    fn only_the_users_password_authenticates() {
         let config = r#"org.apache.kafka.common.security.plain.PlainLoginModule required
             username="admin" password="for other brokers" user_alice="se=cr;et" user_bob='b';"#;
         let users = PlainUsers::from_jaas(config).unwrap();

@@ -15,7 +15,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_lie_where_java_puts_them() {
+    fn keys_get_the_partitions_that_java_gives_them() {
         // "abc".hashCode() = 96354 and "polygenelubricants".hashCode() = Integer.MIN_VALUE.
         assert_eq!(partition_of_key("abc", 50), 4);
         assert_eq!(partition_of_key("polygenelubricants", 50), 0);

@@ -339,7 +339,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_does_what_a_btree_map_does(
+        fn a_sorted_map_behaves_as_a_btree_map(
             steps in prop::collection::vec(step(), 0..60),
             (low, high) in (0..20_u8).prop_flat_map(|low| (Just(low), low..21)),
         ) {

@@ -173,7 +173,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(100))]
         #[test]
-        fn all_is_sent_in_its_order(
+        fn the_parts_of_a_response_are_sent_in_order(
             records in prop::collection::vec((0..99_usize, size(), 0..99_u64), 0..6),
             tail in 0..9_usize,
         ) {

@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_order_per_empty_block_and_ids_in_turn() {
+    fn producer_ids_come_in_order_and_an_empty_block_is_refilled_once() {
         let orders = Arc::new(AtomicU32::new(0));
         let counter = Arc::clone(&orders);
         let ids = ProducerIds::new(move || {

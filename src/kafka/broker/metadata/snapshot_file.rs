@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn half_a_snapshot_is_none() {
+    fn an_incomplete_snapshot_is_refused() {
         let bytes = snapshot(3);
         let first = Batches::new(bytes.clone()).next().unwrap().unwrap().bytes.len();
         assert_eq!(decode(Bytes::new()), Err(SnapshotError::NoHeader));

@@ -104,7 +104,7 @@ mod tests {
 
     /// The order in the documentation of `ClientQuotaManager`.
     #[test]
-    fn the_most_special_quota_counts() {
+    fn the_most_specific_quota_applies() {
         let own = Some("bob");
         let default = None;
         let order = [

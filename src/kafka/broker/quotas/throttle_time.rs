@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longer_of_two_times_stays() {
+    fn the_longer_of_two_throttle_times_is_kept() {
         let response = CreateTopicsResponse::default().with_throttle_time_ms(500);
         let mut frame = encode_response(7, 7, &response).unwrap();
         let told = write(&mut frame, ApiKey::CreateTopics, 7, Duration::from_millis(100));

@@ -43,7 +43,7 @@ mod tests {
 
     /// The example in the documentation of Kafka's `TokenBucket`.
     #[test]
-    fn a_burst_is_paid_for_at_the_rate() {
+    fn tokens_refill_at_the_quota_rate_after_a_burst() {
         let windows = Windows { count: 100, length: Duration::from_secs(1) };
         let at = |seconds| Instant::default() + Duration::from_secs(seconds);
         let mut bucket = Tokens::default();

@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_parts_of_a_split_batch_are_as_old_as_it() {
+    fn the_parts_of_a_split_batch_keep_its_age() {
         let mut batches = IncompleteBatches::default();
         let id = |created, number| BatchId { created: Instant::from_nanos(created), number };
         let mut insert = |id, reserved| {

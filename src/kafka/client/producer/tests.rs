@@ -286,7 +286,7 @@ proptest! {
     /// Losses neither duplicate nor reorder records, given idempotence and enough retries. Each send returns the offset
     /// of its record.
     #[test]
-    fn losses_neither_double_nor_reorder(
+    fn retries_neither_duplicate_nor_reorder_records(
         bursts in prop::collection::vec(1..15u32, 1..8),
         fortunes in prop::collection::vec(fortune(), 0..60),
     ) {

@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn zero_or_less_is_never_and_small_segments_are_for_tests() {
+    fn zero_or_less_turns_a_limit_off_and_small_segments_are_for_tests() {
         let never = [
             ("metadata.log.max.snapshot.interval.ms", "0"),
             ("metadata.max.retention.bytes", "-1"),

@@ -244,7 +244,7 @@ fn producer_ids_come_in_blocks() {
 }
 
 #[test]
-fn a_record_without_meaning_is_written_at_times() {
+fn a_no_op_record_is_written_periodically() {
     let quiet = config(Policies::default());
     let no_op_interval = Some(std::time::Duration::from_millis(500));
     Driver::new(ControllerConfig { no_op_interval, ..quiet }).plays(expect![[r#"

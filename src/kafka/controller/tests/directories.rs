@@ -45,7 +45,7 @@ fn a_broker_with_another_disk_leads_again_once_it_has_said_where_its_replica_is(
 }
 
 #[test]
-fn a_directory_that_the_broker_does_not_have_costs_its_place() {
+fn a_replica_in_an_unknown_directory_leaves_the_isr() {
     controller().with_a_topic_on_three().plays(expect![[r#"
         assign 1 t-0 999
             + t-0 directories

@@ -249,7 +249,7 @@ fn an_unclean_election_is_a_topics_choice() {
 }
 
 #[test]
-fn leaders_of_last_resort_are_looked_for_at_times() {
+fn unclean_elections_are_tried_periodically() {
     let policies = Policies { eligible_leaders: EligibleLeaders::Off, ..Policies::default() };
     let config =
         ControllerConfig { session_timeout: Duration::from_secs(9999), ..config(policies) };
@@ -272,7 +272,7 @@ fn leaders_of_last_resort_are_looked_for_at_times() {
 }
 
 #[test]
-fn leadership_goes_back_to_the_first_replica_at_times() {
+fn the_preferred_leader_is_elected_periodically() {
     let config = ControllerConfig {
         session_timeout: Duration::from_secs(9999),
         balance_interval: Some(Duration::from_secs(300)),

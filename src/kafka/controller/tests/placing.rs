@@ -22,7 +22,7 @@ fn fenced(id: i32, rack: &str) -> Usable {
 }
 
 #[test]
-fn without_racks_partitions_are_stripes() {
+fn without_racks_replicas_are_placed_round_robin() {
     let brokers = [usable(1, ""), usable(2, ""), usable(3, "")];
     let stripes = [vec![1, 2, 3], vec![2, 3, 1], vec![3, 1, 2]];
     for seed in 0..20 {

@@ -221,7 +221,7 @@ proptest! {
     }
 
     #[test]
-    fn whatever_bytes_there_are_reading_them_ends(
+    fn arbitrary_bytes_are_decoded_or_refused(
         kind in 0..20_u8,
         key in vec(any::<u8>(), 0..40),
         version in 0..6_u8,

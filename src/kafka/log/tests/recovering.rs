@@ -233,7 +233,7 @@ fn epochs_beyond_the_end_are_forgotten() {
 }
 
 #[test]
-fn a_disk_that_lied_costs_the_tail_and_not_the_log() {
+fn a_lying_sync_loses_only_the_tail_of_the_log() {
     for shutdown in [Shutdown::Clean, Shutdown::Unclean] {
         let mut log = Fixture::with(rolling());
         log.fill(9);

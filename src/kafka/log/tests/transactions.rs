@@ -196,7 +196,7 @@ fn a_verification_with_an_impossible_sequence_affects_no_other_producer() {
 }
 
 #[test]
-fn markers_from_the_past_are_refused() {
+fn markers_of_older_epochs_are_refused() {
     let mut log = Fixture::new();
     log.append_verified(&transactional(pid(1, 4), 0, b"a")).unwrap();
     let mut mark = |epoch, coordinator_epoch, origin| {

@@ -39,7 +39,7 @@ fn truncation_inside_of_a_batch_takes_the_batch() {
 }
 
 #[test]
-fn truncation_takes_producers_back() {
+fn truncation_restores_the_earlier_producer_state() {
     let mut log = Fixture::with(rolling());
     log.fill_in_sequence(10);
     log.truncate_to(Offset(7), WallTime(600)).unwrap();

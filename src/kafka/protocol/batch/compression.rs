@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn a_payload_unfolds_up_to_its_bound_and_no_further() {
+    fn a_payload_is_decompressed_up_to_its_bound_and_no_further() {
         for codec in &Compression::ALL[1..] {
             let packed = packed(*codec, &[0; 200_000]);
             let plain = codec.decompress(packed.clone(), 200_000).unwrap();

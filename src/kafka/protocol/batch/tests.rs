@@ -215,7 +215,7 @@ proptest! {
     }
 
     #[test]
-    fn varints_return(value in any::<i64>()) {
+    fn varints_survive_encoding(value in any::<i64>()) {
         let mut out = BytesMut::new();
         varint::put(&mut out, value);
         prop_assert_eq!(out.len(), varint::size(value));
@@ -226,7 +226,7 @@ proptest! {
 }
 
 #[test]
-fn assigning_a_place_leaves_the_checksum_valid() {
+fn assigning_offset_and_epoch_leaves_the_checksum_valid() {
     let mut bytes = BytesMut::from(&simple(b"v")[..]);
     assign(&mut bytes, Offset(41), LeaderEpoch(3));
     let batch = only_batch(bytes.freeze());
@@ -258,7 +258,7 @@ fn a_batch_can_change_its_producer() {
 }
 
 #[test]
-fn a_partial_batch_ends_the_walk() {
+fn iteration_ends_before_a_partial_batch() {
     let whole = simple(b"v");
     let mut bytes = BytesMut::from(&whole[..]);
     bytes.extend_from_slice(&whole[..whole.len() - 1]);

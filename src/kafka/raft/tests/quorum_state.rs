@@ -33,7 +33,7 @@ fn a_file_from_before_directory_ids_is_read() {
 }
 
 #[test]
-fn files_that_are_none_say_why() {
+fn a_malformed_quorum_state_is_refused_with_a_reason() {
     let told = |text: &str| ElectionState::from_json(text.as_bytes()).unwrap_err().to_string();
     insta::assert_snapshot!([
         "",
@@ -54,7 +54,7 @@ fn files_that_are_none_say_why() {
 
 proptest! {
     #[test]
-    fn what_was_written_is_read(
+    fn quorum_state_survives_its_file(
         epoch in 0..i32::MAX,
         leader in prop::option::of(0..i32::MAX),
         voted in prop::option::of((0..i32::MAX, any::<u128>())),

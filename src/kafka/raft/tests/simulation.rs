@@ -220,7 +220,7 @@ fn rough(voters: i32, seed: u64) -> Climate {
 }
 
 #[test]
-fn a_rough_climate_meets_everything() {
+fn random_faults_reach_every_kind_of_event() {
     let mut sum = Met::default();
     for seed in 0..20 {
         let met = holds(&rough(3, seed), QuorumPolicies::default(), 5_000);

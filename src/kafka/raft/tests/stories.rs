@@ -183,7 +183,7 @@ fn a_voter_that_was_cut_off_does_not_disturb_the_others() {
 }
 
 #[test]
-fn without_pre_vote_it_does() {
+fn without_pre_vote_a_voter_that_was_cut_off_disturbs_the_others() {
     let script = "
         start 1 2 3
         run 1100
@@ -197,7 +197,7 @@ fn without_pre_vote_it_does() {
 }
 
 #[test]
-fn a_leader_that_hears_no_majority_resigns() {
+fn a_leader_without_fetches_from_a_majority_resigns() {
     let script = "
         kill 2 3
         run 4000
@@ -206,7 +206,7 @@ fn a_leader_that_hears_no_majority_resigns() {
 }
 
 #[test]
-fn a_leader_that_goes_names_its_successor() {
+fn a_resigning_leader_names_its_successor() {
     let script = "
         sever 2
         append 1 1

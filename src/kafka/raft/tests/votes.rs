@@ -40,7 +40,7 @@ fn answer(quorum: &mut Quorum, log: &MemoryLog, request: VoteRequest) -> String 
 }
 
 #[test]
-fn each_role_grants_what_it_may() {
+fn each_role_grants_or_rejects_votes_by_its_rules() {
     let observer = key(9);
     let roles = [
         ("unattached", key(1), None, None),

@@ -74,7 +74,7 @@ fn outcome() -> impl Strategy<Value = FetchOutcome> {
 
 proptest! {
     #[test]
-    fn vote_requests_arrive(
+    fn vote_requests_survive_the_wire(
         cluster_id in cluster(),
         voter in prop::option::of(key()),
         (replica, epoch, last) in (key(), any::<i32>(), reach()),
@@ -88,7 +88,7 @@ proptest! {
     }
 
     #[test]
-    fn requests_of_leaders_arrive(
+    fn requests_of_leaders_survive_the_wire(
         cluster_id in cluster(),
         voter in prop::option::of(key()),
         (leader, epoch) in (0..9_i32, any::<i32>()),
@@ -105,7 +105,7 @@ proptest! {
     }
 
     #[test]
-    fn fetches_arrive(
+    fn fetches_survive_the_wire(
         cluster_id in cluster(),
         (replica, at, epoch) in (key(), reach(), any::<i32>()),
         (wait, max_bytes, known) in (0..i32::MAX as u64, any::<i32>(), -1..i64::MAX),
@@ -139,7 +139,7 @@ proptest! {
     }
 
     #[test]
-    fn answers_arrive(
+    fn responses_survive_the_wire(
         standing in standing(),
         granted in any::<bool>(),
         (known, log_start) in (prop::option::of(0..i64::MAX), 0..i64::MAX),
@@ -168,7 +168,7 @@ proptest! {
 }
 
 #[test]
-fn refusals_arrive_whatever_was_asked() {
+fn errors_of_every_api_survive_the_wire() {
     let refused = Response::Refused(ResponseError::InconsistentClusterId);
     let told = Ok(refused.clone());
     assert_eq!(Response::try_from(carried(&to_vote_response(&refused), 2)), told);
@@ -179,7 +179,7 @@ fn refusals_arrive_whatever_was_asked() {
 }
 
 #[test]
-fn messages_about_other_partitions_are_unfit() {
+fn messages_about_other_partitions_are_refused() {
     let request = BeginQuorumEpochRequest {
         cluster_id: None,
         voter: None,

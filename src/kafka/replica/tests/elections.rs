@@ -65,7 +65,7 @@ fn a_former_leader_truncates_records_that_its_successor_lacks() {
 
 /// b1 has an epoch that b0 does not know, and ended the epoch before it earlier.
 #[test]
-fn logs_that_part_twice_are_cut_in_two_steps() {
+fn logs_that_diverge_twice_are_truncated_in_two_steps() {
     cluster().with_one_record_fetched().plays(expect![[r#"
         produce b0 acks=1
         produce b0 acks=1

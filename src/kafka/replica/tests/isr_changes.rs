@@ -293,7 +293,7 @@ fn one_request_at_a_time_even_when_metadata_overtakes_it() {
 
 /// b2 restarts, and b0 learns it later. A fetch from b2's previous incarnation arrives last.
 #[test]
-fn a_former_incarnation_joins_nothing() {
+fn a_replica_with_an_old_broker_epoch_does_not_join_the_isr() {
     cluster().plays(expect![[r#"
         fence b2
         see b0

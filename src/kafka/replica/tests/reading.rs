@@ -48,7 +48,7 @@ fn a_new_leader_does_not_know_the_latest_offset_at_once() {
 
 /// A new epoch begins at the end of the log, even if the same broker led before.
 #[test]
-fn a_leader_in_a_new_epoch_does_not_know_it_either() {
+fn a_leader_in_a_new_epoch_does_not_know_the_latest_offset_at_once() {
     cluster().plays(expect![[r#"
         produce b0
         latest b0
@@ -149,7 +149,7 @@ fn the_end_of_an_epoch_is_told_by_the_leader() {
 
 /// DeleteRecords waits for the low watermark.
 #[test]
-fn deleted_records_go_everywhere() {
+fn a_new_log_start_reaches_all_replicas() {
     cluster().with_two_records_fetched().plays(expect![[r#"
         fetch b1 b2
             b1 asks: fetch from 2 after epoch 0 (epoch 0)

@@ -64,7 +64,7 @@ fn no_request_is_answered_before_the_password() {
 }
 
 #[test]
-fn the_right_password_opens_and_a_wrong_one_closes() {
+fn the_right_password_authenticates_and_a_wrong_one_closes_the_connection() {
     beside_a_broker(LONG, with_passwords, |_, env| async move {
         let mut wire = shake_hands(&env).await;
         assert_eq!(wire.ask(2, &password(b"\0alice\0secret")).await.error_code, 0);

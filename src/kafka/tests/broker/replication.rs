@@ -454,6 +454,6 @@ async fn story(world: World, env: Env, brokers: Arc<Replicas>) {
 }
 
 #[test]
-fn the_same_seed_gives_the_same_story() {
+fn the_same_seed_gives_the_same_events() {
     assert_eq!(with_replicas(&[], story), with_replicas(&[], story));
 }

@@ -71,7 +71,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn all_are_used_evenly(members in 1..9_usize, joining in 0..5_usize, partitions in 1..9) {
+        fn partitions_are_spread_evenly_over_share_members(members in 1..9_usize, joining in 0..5_usize, partitions in 1..9) {
             let mut before = assigned(&vec![Partitions::new(); members], partitions);
             before.resize(members + joining, Partitions::new());
             let after = assigned(&before, partitions);

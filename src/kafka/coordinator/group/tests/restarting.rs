@@ -74,7 +74,7 @@ fn a_group_that_became_too_large_rebalances_after_a_restart() {
 }
 
 #[test]
-fn a_group_that_cannot_be_written_never_was() {
+fn a_group_whose_first_record_is_not_written_does_not_exist() {
     coordinator().plays(expect![[r#"
         hold
         join a v=3

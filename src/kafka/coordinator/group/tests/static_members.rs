@@ -70,7 +70,7 @@ fn an_old_client_that_returns_as_leader_does_not_think_it_leads() {
 }
 
 #[test]
-fn a_return_with_another_protocol_starts_a_rebalance() {
+fn a_static_member_that_returns_with_another_protocol_starts_a_rebalance() {
     coordinator().plays(expect![[r#"
         join a instance=ia protocols=range,sticky
             * ia~1 joined
@@ -96,7 +96,7 @@ fn a_return_with_another_protocol_starts_a_rebalance() {
 }
 
 #[test]
-fn a_return_during_the_assignment_starts_a_rebalance() {
+fn a_static_member_that_returns_during_the_assignment_starts_a_rebalance() {
     coordinator().with_a_static_leader_and_another().plays(expect![[r#"
         sync b
         join a instance=ia id=
@@ -107,7 +107,7 @@ fn a_return_during_the_assignment_starts_a_rebalance() {
 }
 
 #[test]
-fn a_return_while_the_former_self_waits_takes_its_place() {
+fn a_returning_static_member_replaces_its_waiting_member_id() {
     coordinator().plays(expect![[r#"
         join a instance=ia
             * ia~1 joined
@@ -124,7 +124,7 @@ fn a_return_while_the_former_self_waits_takes_its_place() {
 }
 
 #[test]
-fn a_return_that_cannot_be_written_is_undone() {
+fn the_return_of_a_static_member_is_undone_if_it_cannot_be_written() {
     coordinator().with_one_static_member().plays(expect![[r#"
         hold
         join b instance=ia

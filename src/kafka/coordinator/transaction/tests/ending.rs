@@ -153,7 +153,7 @@ fn an_outcome_that_cannot_be_written_does_not_count() {
 }
 
 #[test]
-fn a_coordinator_that_resigns_sends_its_clients_on() {
+fn a_resigning_coordinator_answers_with_not_coordinator() {
     coordinator().with_a_producer().plays(expect![[r#"
         hold
         add a p-0

@@ -23,7 +23,7 @@ fn a_transaction_that_takes_too_long_is_aborted_and_its_producer_fenced() {
 }
 
 #[test]
-fn another_system_may_take_all_the_time_it_needs() {
+fn a_transaction_with_two_phase_commit_never_times_out() {
     coordinator().plays(expect![[r#"
         init a two-phase=yes
             + t Empty 1000:0

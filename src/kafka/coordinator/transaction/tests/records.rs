@@ -111,7 +111,7 @@ prop_compose! {
 
 proptest! {
     #[test]
-    fn metadata_returns(metadata in any_metadata()) {
+    fn transaction_metadata_survives_encoding(metadata in any_metadata()) {
         let id = TransactionalId::from("t");
         let record = encode(&id, Some(&metadata), TransactionVersion::V1);
         prop_assert_eq!(decode(record.key, record.value), Ok(Some((id.clone(), Some(metadata.clone())))));
