@@ -4,6 +4,7 @@
 //! Each rule is a function from a source file to its violations, and a test shows that it finds one.
 
 mod circles;
+mod counts;
 mod exports;
 mod fence;
 mod handlers;

@@ -5,6 +5,10 @@ use super::{Breach, Source, assert_none, everywhere};
 /// Most lines of a file; a longer one has a second subject.
 const FILE_LINES: usize = 700;
 
+/// Names of types that do not say of what.
+const VAGUE: [&str; 9] =
+    ["State", "Stage", "Facts", "Reached", "Teller", "Beat", "Deed", "Instead", "Settled"];
+
 fn docs_rule(source: &Source) -> Vec<Breach> {
     let documented = source.text.starts_with("//! ");
     if documented {
@@ -71,6 +75,7 @@ fn names_rule(source: &Source) -> Vec<Breach> {
     let empty = |name: &str| {
         ["Manager", "Helper", "Utils"].iter().any(|word| name.contains(word))
             || ["utils", "helpers", "common", "misc"].contains(&name)
+            || VAGUE.contains(&name)
     };
     let kinds = ["fn", "struct", "enum", "trait", "type", "mod", "const", "static"];
     let found = defined(source, &kinds).into_iter().filter(|(_, name)| empty(name));
@@ -103,10 +108,10 @@ fn every_file_keeps_its_shape() {
 
 #[test]
 fn a_breach_of_shape_is_seen() {
-    let source = Source::new("src/a/mod.rs", "fn f() {}\nstruct LogManager;\n");
+    let source = Source::new("src/a/mod.rs", "fn f() {}\nstruct LogManager;\nenum State {}\n");
     assert_eq!(docs_rule(&source).len(), 1);
     assert_eq!(map_rule(&source).len(), 1);
-    assert_eq!(names_rule(&source).len(), 1);
+    assert_eq!(names_rule(&source).len(), 2);
     let left = Source::new("src/a.rs", "fn f() { todo!() }");
     assert_eq!(leftovers_rule(&left).len(), 1);
     let packed = Source::new("src/a.rs", "    let (a, b) = (1, 2);\n    let (c, d) = pair();");
