@@ -19,7 +19,7 @@
 //! let trial = run_trial(&scenario.plan, None, 1);
 //! assert!(trial.passed());
 //! for judgement in &trial.judgements {
-//!     println!("{}", judgement.actual); // violated: shop#9 to shop#24 are lost ...
+//!     println!("{}", judgement.actual); // violated: orders-0@10..24 (truncated-after-election)
 //! }
 //! ```
 //!
