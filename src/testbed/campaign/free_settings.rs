@@ -253,7 +253,7 @@ const TRANSACTIONS: &[&str] = &[
     "add.partitions.to.txn.retry.backoff.max.ms=0|1000",
     "add.partitions.to.txn.retry.backoff.ms=5|200",
     // A log must know a producer for longer than its `delivery.timeout.ms` and its longest pause.
-    "producer.id.expiration.ms=30000",
+    "producer.id.expiration.ms=30000 producer.id.expiration.check.interval.ms=1000|600000",
     "transaction.max.timeout.ms=60000",
     "transaction.state.log.load.buffer.size=1|200",
     "transaction.state.log.min.isr=3",

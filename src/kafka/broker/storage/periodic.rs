@@ -6,9 +6,6 @@ use crate::{
     storage::{cleaner::Cleaner, logs::Logs, removal::remove_deleted},
 };
 
-/// `producer.id.expiration.check.interval.ms`, which is internal to Kafka.
-const PRODUCER_EXPIRATION_CHECK: Duration = Duration::from_secs(600);
-
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum PeriodicTask {
     /// Syncs the logs whose `flush.ms` has passed.
@@ -56,7 +53,8 @@ impl LogUpkeep {
 
     fn schedule_producer_expiration(self: &Arc<Self>, now: Instant) {
         let upkeep = Arc::clone(self);
-        self.logs.context.timers.schedule(now + PRODUCER_EXPIRATION_CHECK, move || {
+        let interval = self.logs.context.config.broker.producer_id_expiration_check_interval;
+        self.logs.context.timers.schedule(now + interval, move || {
             upkeep.logs.partitions.expire_producers(upkeep.logs.context.wall_time());
             upkeep.schedule_producer_expiration(upkeep.logs.context.now());
         });

@@ -184,7 +184,7 @@ settings! {
         "`segment.bytes` of `__consumer_offsets`.";
     other "process.roles": LIST => "",
         "Broker, controller, or both.";
-    other "producer.id.expiration.check.interval.ms": int(0) => "600000",
+    modelled "producer.id.expiration.check.interval.ms": int(1) => "600000",
         "How often old producer ids are dropped.";
     modelled "producer.id.expiration.ms": int(1) => "86400000",
         "When the broker forgets a producer that has stopped writing, and with it how to recognise its retries.";

@@ -59,6 +59,8 @@ pub struct BrokerConfig {
     pub queued_max_request_bytes: Option<usize>,
     pub connections_max_idle: Duration,
     pub producer_id_expiration: Duration,
+    /// How often logs look for producers that have expired.
+    pub producer_id_expiration_check_interval: Duration,
     pub cleaner_enabled: bool,
     /// How long the log cleaner sleeps if no log needs compaction.
     pub cleaner_backoff: Duration,
@@ -166,6 +168,8 @@ impl BrokerConfig {
             queued_max_request_bytes: queued_max_request_bytes(settings)?,
             connections_max_idle: settings.millis("connections.max.idle.ms"),
             producer_id_expiration: settings.millis("producer.id.expiration.ms"),
+            producer_id_expiration_check_interval: settings
+                .millis("producer.id.expiration.check.interval.ms"),
             cleaner_enabled: settings.boolean("log.cleaner.enable"),
             cleaner_backoff: settings.millis("log.cleaner.backoff.ms"),
             cleaner_dedupe_bytes: settings.int("log.cleaner.dedupe.buffer.size") as u64,
