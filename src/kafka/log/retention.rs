@@ -67,6 +67,8 @@ impl Log {
             surplus = surplus.saturating_sub(u64::from(segment.size));
             delete
         });
+        let is_enough = Some(total_size(&self.segments[by_size..])) >= config.retention_bytes;
+        assert!(by_size == first || is_enough, "{} would keep less than retention.bytes", self.dir);
         self.count_deletable(by_size, |segment| {
             let age = i128::from(now.0) - i128::from(segment.largest_timestamp().0);
             config.retention.is_some_and(|most| age > most.as_millis() as i128)

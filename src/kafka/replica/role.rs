@@ -90,6 +90,7 @@ impl Replica {
         if metadata.partition_epoch < self.partition_epoch() {
             return;
         }
+        let before = self.partition_epoch();
         let known = self.leader_epoch;
         let next = metadata.leader_epoch;
         assert!(known <= next, "the leader epoch falls from {known} to {next}");
@@ -100,6 +101,8 @@ impl Replica {
         }
         self.partition_epoch = metadata.partition_epoch;
         self.leader_epoch = metadata.leader_epoch;
+        let after = self.partition_epoch();
+        assert!(before <= after, "the partition epoch falls from {before} to {after}");
         self.check_invariants();
     }
 

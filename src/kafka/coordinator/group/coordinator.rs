@@ -10,6 +10,7 @@ use super::{
     effect::observe,
     group_state::Group,
     offsets::Offsets,
+    policy::FirstSession,
     share::{ShareGroup, ShareInput},
     turn::{Deadline, Turn},
     writes::{Answer, Commit, Deferred, Pending, WaitReason, Write, Writes},
@@ -26,6 +27,8 @@ use crate::{
 /// [`GroupCoordinator::new`] creates it, and `replay` fills it with the partition's records in order. It is ready after
 /// `loaded`. Before that the shell answers requests with COORDINATOR_LOAD_IN_PROGRESS (heartbeats without an error, as
 /// Kafka does).
+///
+/// - Each member has a session that will end, unless it waits for an answer of the coordinator.
 #[derive(Debug)]
 pub struct GroupCoordinator {
     pub(super) config: GroupConfig,
@@ -78,6 +81,27 @@ impl GroupCoordinator {
         })
     }
 
+    /// Checks the sessions of a group after a write or the end of a session.
+    fn check_sessions(&self, id: &GroupId) {
+        // The end of a session may be the next change, or wait for it.
+        if self.changes.contains(id.as_str()) {
+            return;
+        }
+        let mut sessions = Vec::new();
+        if let Some(group) = self.groups.get(id)
+            && self.config.policy.first_session != FirstSession::WithRequest
+        {
+            let members = group.members.values().filter(|it| !it.has_satisfied_heartbeat());
+            sessions.extend(members.map(|it| Deadline::Session(id.clone(), it.id.clone())));
+        }
+        if let Some(group) = self.consumer_groups.get(id) {
+            let members = group.members.values();
+            sessions.extend(members.map(|it| Deadline::Member(id.clone(), it.id.clone())));
+        }
+        let endless = sessions.iter().any(|session| !self.deadlines.contains(session));
+        assert!(!endless, "group {id} has a member whose session never ends");
+    }
+
     /// Answers the waiting requests with an error, so that clients retry. Changes of groups are given up. Offsets and
     /// tombstones still take effect if they are committed later.
     fn append_timed_out(&mut self, now: Now, append: AppendToken, effects: &mut Vec<Effect>) {
@@ -116,6 +140,7 @@ impl GroupCoordinator {
                 if let Some(mut turn) = self.turn(group.as_str(), now, effects) {
                     turn.assignment_written(generation, assignment, result);
                 }
+                self.check_sessions(&group);
             }
             Write::StaticRejoin(rejoin) => {
                 if let Some(mut turn) = self.turn(rejoin.group.as_str(), now, effects) {
@@ -326,6 +351,7 @@ impl Coordinator for GroupCoordinator {
                 Deadline::Expiry => self.expire(now, effects),
                 Deadline::Member(group, member) => {
                     self.take_input(now, group, Input::SessionEnded(member.clone()), effects);
+                    self.check_sessions(group);
                 }
                 Deadline::Revocation(group, member) => {
                     self.take_input(now, group, Input::RevocationEnded(member.clone()), effects);
@@ -350,6 +376,7 @@ impl Coordinator for GroupCoordinator {
         self.settle_replies(append, replies, result.err(), effects);
         for group in changed {
             self.resume(now, &group, append, effects);
+            self.check_sessions(&group);
         }
     }
 }

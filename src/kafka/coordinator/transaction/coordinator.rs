@@ -29,6 +29,7 @@ pub trait ProducerIdSource: Send + Sync {
 /// One transactional id.
 ///
 /// - Only a transaction with a decided outcome has unsent markers, at most one for each of its partitions.
+/// - A decided transaction never rests. It waits for the answer to a marker, for its last append, or for its deadline.
 pub(super) struct Transaction {
     /// The committed state.
     pub metadata: TransactionMetadata,
@@ -213,10 +214,10 @@ impl TransactionCoordinator {
             if transaction.metadata.is_new() {
                 self.transactions.remove(&id);
             } else if transaction.metadata.state.prepared().is_some() {
-                self.deadlines.set(Deadline::Resume(id), now.instant + RETRY_BACKOFF);
+                self.deadlines.set(Deadline::Resume(id.clone()), now.instant + RETRY_BACKOFF);
             }
             effects.extend(answer.map(|answer| answer.failed(client_error(error))));
-            return;
+            return self.check_invariants(&id);
         }
         let changes = of_change(&transaction.metadata, &next, reason);
         *transaction = Transaction::new(next);
@@ -228,11 +229,17 @@ impl TransactionCoordinator {
 
     /// Checks the markers of an id that an input has changed. [`TransactionMetadata::check_next`] checks its states.
     pub(super) fn check_invariants(&self, id: &TransactionalId) {
-        let Some(Transaction { metadata, unsent, .. }) = self.transactions.get(id) else { return };
+        let Some(transaction) = self.transactions.get(id) else { return };
+        let Transaction { metadata, unsent, is_appending, .. } = transaction;
         let state = metadata.state;
         let unsent = unsent.len();
         let due = state.prepared().map_or(0, |_| metadata.partitions.len());
         assert!(unsent <= due, "{id} is {state} with {unsent} unsent markers of {due}");
+        let waits_for_nobody = state.prepared().is_some() && due == 0 && !is_appending;
+        if unsent > 0 || waits_for_nobody {
+            let goes_on = self.deadlines.contains(&Deadline::Resume(id.clone()));
+            assert!(goes_on, "{id} is {state}, and nothing will complete it");
+        }
     }
 
     fn tombstones_written(
