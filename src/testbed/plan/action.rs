@@ -246,6 +246,12 @@ pub enum Action {
     },
     /// A member's handler fails on its current record. `app.on-error` says how the loop reacts.
     Throw { node: NodeRef },
+    /// A reader calls seek() for all of its partitions, before its next poll.
+    Seek {
+        node: NodeRef,
+        /// The new position or committed offset: "beginning", "end", an offset, or a time of the trial like "90s".
+        to: SeekTo,
+    },
     /// Starts a producer, a group, one member or a reader. `node` names it.
     Start {
         /// A producer, a group, a member or a reader.
@@ -428,7 +434,6 @@ pub enum Action {
     ResetOffsets {
         /// The group on which an operator acts.
         group: String,
-        /// The new committed offsets: "beginning", "end", an offset, or a time of the trial like "90s".
         to: SeekTo,
     },
     /// An operator deletes a group with its committed offsets. The group must have no members.
@@ -478,6 +483,7 @@ impl Action {
             | Action::Resume { node }
             | Action::Stall { node, .. }
             | Action::Throw { node }
+            | Action::Seek { node, .. }
             | Action::Stop { node }
             | Action::Deploy { node, .. }
             | Action::SlowDisk { node, .. }
@@ -530,6 +536,7 @@ impl fmt::Display for Action {
             Action::Resume { node } => write!(f, "resume {node}"),
             Action::Stall { node, lasts } => write!(f, "stall the handler of {node} for {lasts}"),
             Action::Throw { node } => write!(f, "the handler of {node} fails"),
+            Action::Seek { node, to } => write!(f, "{node} seeks to {to}"),
             Action::Start { actor } => write!(f, "start {actor}"),
             Action::Stop { node } => write!(f, "stop {node}"),
             Action::Deploy { node, config } if config.is_empty() => write!(f, "deploy {node}"),

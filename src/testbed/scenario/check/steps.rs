@@ -75,6 +75,9 @@ impl Steps<'_> {
             Action::Stall { node: who, .. } | Action::Throw { node: who } => {
                 self.handler(&who.to_string(), node, found);
             }
+            Action::Seek { node: who, .. } => {
+                self.references.check(&who.to_string(), node, &[Subject::Reader], found);
+            }
             Action::Start { actor } => {
                 self.references.check(actor, at.value("node"), CLIENTS, found);
             }

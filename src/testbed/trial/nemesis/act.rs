@@ -192,6 +192,9 @@ impl Nemesis {
                 strike.record(node, FaultKind::Stall, format!("handler stalled for {lasts}"));
             }),
             Action::Throw { node } => self.on_each(node, |node| self.actors.control(node).throw()),
+            Action::Seek { node, to } => {
+                self.on_each(node, |node| self.actors.control(node).seek(*to));
+            }
             Action::Start { actor } => {
                 self.actors.machines(actor).iter().for_each(|node| machines.start(node, cause));
             }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use retrial_checker::{Index, Trial, TrialEnd, Verdict, check};
 use retrial_history::{
     ClientEvent, EventKind, FaultKind, FinalEvent, LogChange, Loss, MachineEvent, PartitionChange,
-    TrialEvent,
+    PositionReason, TrialEvent,
 };
 use retrial_plan::{Controllers, Guarantee, Plan};
 
@@ -267,4 +267,20 @@ fn misses(steps: &str, told: &[(usize, &str)]) {
     assert!(!trial.passed());
     let unfired = trial.unfired.iter().map(|it| (it.step, it.progress.as_str()));
     assert_eq!(unfired.collect::<Vec<_>>(), told);
+}
+
+#[test]
+fn a_reader_seeks_when_a_step_says_so() {
+    let steps = r#"{ at = "5s", do = "seek", node = "tail", to = 3 },
+        { at = "9s", do = "seek", node = "tail", to = "end" }]
+        readers.tail.assign = ["orders-0"]
+        readers.tail.seek = "beginning"
+        #"#;
+    let trial = passes(steps);
+    let sought = trial.history.events.iter().filter_map(|event| match event.kind.client()? {
+        ClientEvent::PositionSet { offset, why: PositionReason::Seek, .. } => Some(offset.0),
+        _ => None,
+    });
+    let sought: Vec<i64> = sought.collect();
+    assert!(matches!(sought[..], [3, end] if end > 10), "{sought:?}");
 }

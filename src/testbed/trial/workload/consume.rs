@@ -168,6 +168,12 @@ impl Run {
         let app = Arc::clone(&self.app);
         let mut exit = Exit::Orderly;
         'round: while !app.control.is_stopping() {
+            if let Some(to) = app.control.take_seek()
+                && let Err(error) = self.seek_all(to).await
+            {
+                // It reads on from where it is.
+                app.recorder.error(&error);
+            }
             for step in &app.app.steps {
                 match self.step(*step).await {
                     Next::Step => {}
@@ -277,6 +283,21 @@ impl Run {
             let offset = committed.get(&partition).copied().flatten();
             let to = offset.map_or(SeekTo::Beginning, |offset| SeekTo::Offset(offset.0));
             self.seek(&partition, to).await?;
+        }
+        Ok(())
+    }
+
+    /// Moves the consumer in all of its partitions. It asks for the ends of the logs, so that the history has the offsets.
+    async fn seek_all(&mut self, to: SeekTo) -> Result<(), ClientError> {
+        let partitions = self.consumer.assignment();
+        let ends = match to {
+            SeekTo::Beginning => self.consumer.beginning_offsets(&partitions).await?,
+            SeekTo::End => self.consumer.end_offsets(&partitions).await?,
+            SeekTo::Offset(_) | SeekTo::Time(_) => Default::default(),
+        };
+        for partition in &partitions {
+            let end = ends.get(partition).map(|offset| SeekTo::Offset(offset.0));
+            self.seek(partition, end.unwrap_or(to)).await?;
         }
         Ok(())
     }

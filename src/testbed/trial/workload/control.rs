@@ -1,9 +1,10 @@
-//! Lets a nemesis control the application around a client: stop it, hang its handler, make it fail.
+//! Lets a nemesis control the application around a client: stop it, hang its handler, make it fail or seek.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use retrial_config::ConsumerConfig;
 use retrial_env::{Instant, Lock};
+use retrial_plan::SeekTo;
 
 /// Controls of one actor, shared by its program and the nemesis. They survive restarts of the machine, as an operator's
 /// orders would.
@@ -12,6 +13,7 @@ pub(crate) struct Control {
     stopping: AtomicBool,
     stalled_until: Lock<Instant>,
     throws: AtomicBool,
+    seeks: Lock<Option<SeekTo>>,
     deployed: Lock<Option<ConsumerConfig>>,
 }
 
@@ -51,6 +53,15 @@ impl Control {
     /// Makes the handler fail on the record in hand, once.
     pub(crate) fn throw(&self) {
         self.throws.store(true, Ordering::Relaxed);
+    }
+
+    /// Makes a reader seek before its next poll.
+    pub(crate) fn seek(&self, to: SeekTo) {
+        *self.seeks.lock() = Some(to);
+    }
+
+    pub(crate) fn take_seek(&self) -> Option<SeekTo> {
+        self.seeks.lock().take()
     }
 
     pub(crate) fn take_throw(&self) -> bool {
