@@ -3,9 +3,9 @@
 use std::{cell::OnceCell, sync::Arc};
 
 use retrial_history::{
-    ClientEvent, CommitKind, Delivery, Event, EventId, EventKind, Fates, FinalEvent, GroupChange,
-    History, Ledgers, LogChange, LoggedRecord, Loss, MachineEvent, NodeName, OffsetReach, Outcome,
-    PartitionChange, Phase, ProgramEvent, RecordId, TrialEvent,
+    ClientEvent, CommitKind, Delivery, Event, EventId, EventKind, Fates, FaultKind, FinalEvent,
+    GroupChange, History, Ledgers, LogChange, LoggedRecord, Loss, MachineEvent, NodeName,
+    OffsetReach, Outcome, PartitionChange, Phase, ProgramEvent, RecordId, TrialEvent,
 };
 use retrial_types::{Offset, SortedMap, TopicPartition};
 use rustc_hash::{FxBuildHasher, FxHashMap as HashMap, FxHashSet as HashSet};
@@ -516,6 +516,12 @@ impl<'a> Index<'a> {
     pub(super) fn stop_after(&self, node: &str, from: EventId) -> Option<EventId> {
         let stops = self.stops.get(&NodeName::from(node))?;
         stops.get(stops.partition_point(|(id, _)| *id <= from)).map(|(id, _)| *id)
+    }
+
+    pub(super) fn has_fault(&self, wanted: FaultKind) -> bool {
+        self.faults.iter().any(|event| {
+            matches!(event.kind.machine(), Some(MachineEvent::Fault { fault, .. }) if *fault == wanted)
+        })
     }
 
     /// True if no member of the group is running at the end.

@@ -9,7 +9,7 @@ use retrial_types::SortedSet;
 use super::replication::{self, Broken};
 use super::verdict::{Verdict, Violation, ranges};
 use super::{
-    agreement, causes::or_lost_metadata, commits, delivery::Ledger, effects, facts, index::Index,
+    agreement, causes::or_earlier_loss, commits, delivery::Ledger, effects, facts, index::Index,
     liveness, mistakes, order, owners, polls, positions, rebalances, replicas::ReplicaModel,
     survival, transactions, writes,
 };
@@ -152,7 +152,7 @@ pub fn check(index: &Index<'_>, guarantee: Guarantee, of: &str) -> Verdict {
             Verdict::unknown(format!("{partition} could not be read at the end: {why}"))
         }
         (Verdict::Violated { violations }, _) if guarantee != Guarantee::ProtocolKept => {
-            let violations = violations.into_iter().map(|it| or_lost_metadata(index, it));
+            let violations = violations.into_iter().map(|it| or_earlier_loss(index, it));
             let violations = violations.map(|it| mistakes::or_mistake(index, of, it)).collect();
             Verdict::Violated { violations }
         }

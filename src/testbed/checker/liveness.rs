@@ -6,7 +6,7 @@ use retrial_history::{
 use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
 
-use super::causes::{Queue, why_behind, why_unsettled};
+use super::causes::{Queue, or_earlier_loss, why_behind, why_unsettled};
 use super::verdict::{Verdict, Violation, at};
 use super::{index::Index, writes};
 
@@ -104,17 +104,19 @@ pub(super) fn hangs(index: &Index<'_>) -> Option<String> {
     let programs = setup.producers.keys();
     let mut programs = programs.filter(|it| index.group_of(it).is_none() && index.is_running(it));
     let hangs = groups.any(|(name, _)| {
-        is_unexplained(&lag_drains(index, name)) || is_unexplained(&group_settles(index, name))
+        is_unexplained(index, lag_drains(index, name))
+            || is_unexplained(index, group_settles(index, name))
     }) || programs.any(|name| {
         let accepted = writes::accepted(index, name);
-        !matches!(accepted, Verdict::Violated { .. }) || is_unexplained(&accepted)
+        !matches!(accepted, Verdict::Violated { .. }) || is_unexplained(index, accepted)
     });
     hangs.then(|| what.to_string())
 }
 
 /// True if the verdict names a breach for which the history shows no cause.
-fn is_unexplained(verdict: &Verdict) -> bool {
-    matches!(verdict, Verdict::Violated { violations } if violations.iter().any(|it| it.cause == Cause::Unexplained))
+fn is_unexplained(index: &Index<'_>, verdict: Verdict) -> bool {
+    let Verdict::Violated { violations } = verdict else { return false };
+    violations.into_iter().any(|it| or_earlier_loss(index, it).cause == Cause::Unexplained)
 }
 
 /// Returns a group's last commit of a partition; `None` if it made none.

@@ -52,6 +52,8 @@ pub struct TopicSetup {
     pub min_insync_replicas: u32,
     /// True if compaction removes records whose key a later record has.
     pub compacted: bool,
+    /// True if `flush.messages` is 1 all the time.
+    pub syncs_each_append: bool,
     /// How long compaction keeps a tombstone; `None` if a step may change that.
     pub tombstones_stay: Option<Duration>,
     /// How long retention must keep a record; `None` if it may go earlier, or nothing deletes it.

@@ -284,7 +284,7 @@ pub enum Cause {
     /// A bug: a consumer with read_committed got an aborted record. The broker did not list its transaction, or the client
     /// did not skip it.
     AbortNotSkipped,
-    /// A bug: a poll left out records at the consumer's position, or returned earlier ones.
+    /// A bug: a poll left out records at the consumer's position or returned earlier ones, or no poll returns them.
     WrongRecordsPolled,
     /// A bug: a consumer took its position for out of range or truncated, although the log has it.
     PositionGivenUp,
@@ -301,6 +301,8 @@ pub enum Cause {
     NotFenced,
     /// A bug: a leader finished a record of a share group that no member had finished, or forgot an acknowledgement.
     WrongShareState,
+    /// A bug: a producer never sends to a partition again, although the cluster has healed.
+    SendStuck,
     /// The history shows no single cause.
     Unexplained,
 }

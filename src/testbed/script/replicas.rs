@@ -130,6 +130,7 @@ impl Script {
             "deletes" => self.event(node, ClusterEvent::TopicDeleted { topic: words[0].into() }),
             "assigns" => self
                 .event(node, PartitionChange::ReplicasChanged { replicas: names(words[0]) }.of(of)),
+            "heals" => self.event(node, TrialEvent::Phase { phase: Phase::Heal }),
             "checks" => self.event(node, TrialEvent::Phase { phase: Phase::Check }),
             "finds-no-leader" => {
                 self.event(node, FinalEvent::Leaderless { partition: partition(words[0]) })
@@ -138,6 +139,7 @@ impl Script {
                 let epoch = words[1].parse().unwrap();
                 self.event(node, BrokerEvent::Voted { epoch, candidate: words[0].into() })
             }
+            "applies" => self.event(node, BrokerEvent::MetadataApplied { upto: offset(words[0]) }),
             "boots" => self.event(node, MachineEvent::Started { incarnation: 2 }),
             _ => return false,
         }

@@ -29,7 +29,7 @@ use retrial_types::{Offset, Timestamp, TopicPartition};
 /// Returns the history that the lines describe. `orders` has two partitions; `shop` and `till` send. `billing` has the
 /// members `billing/1` and `billing/2` and appends its effects. A line of its own changes that: `acks-1`, `upserts`, `produces` (to
 /// `refunds`), `reads-committed`, `keeps-a-minute` (`retention.ms`), `deletes-before-1` (an operator), `shares-an-instance-id`, `is-static`, `compacts-orders`, `is-a-program`, `hides-its-work`,
-/// `matches-once`, `is-eager`, `is-a-share-group` (with two deliveries at most). On the
+/// `matches-once`, `is-eager`, `syncs-each-append`, `is-a-share-group` (with two deliveries at most). On the
 /// compacted topic the number of a record is its key, those of `eraser` are tombstones, and these stay for a minute.
 pub fn history_of(text: &str) -> History {
     let mut script = Script {
@@ -86,6 +86,7 @@ fn setup(text: &str) -> Setup {
         partitions: 2,
         min_insync_replicas: 2,
         compacted: says(text, "compacts-orders"),
+        syncs_each_append: says(text, "syncs-each-append"),
         tombstones_stay: Some(Duration::from_secs(60)),
         retention: says(text, "keeps-a-minute").then_some(Duration::from_secs(60)),
         deleted_before: says(text, "deletes-before-1").then_some(Offset(1)),

@@ -217,6 +217,7 @@ fn why_error_holds_up(
             why_outdated(index, &event.node, event.id).map(|(cause, _)| cause)
         }
         _ if later.iter().any(|it| it.node == event.node && has_received(it)) => None,
+        "FencedInstanceIdException" => Some(Cause::Fenced),
         _ if is_stopped_by_damage(event) => Some(Cause::DamagedLog),
         _ => Some(Cause::CouldNotStart),
     }
@@ -259,11 +260,13 @@ fn not_committed(index: &Index<'_>, group: &str, partition: &TopicPartition) -> 
 /// Checks whether one process has done nothing but join since the group's last record.
 fn joins_in_a_loop(index: &Index<'_>, group: &str) -> Option<Reason> {
     let of_group = index.history.events.iter().filter(|it| index.group_of(&it.node) == Some(group));
-    let joins: Vec<&Event> = of_group
+    let mut joins: Vec<&Event> = of_group
         .rev()
         .take_while(|event| !has_received(event) && event.kind.machine().is_none())
         .filter(|event| matches!(event.kind.client(), Some(ClientEvent::Joined { .. })))
         .collect();
+    // A client that only repeats its assignment has not joined again.
+    joins.dedup_by(|one, other| one.node == other.node && one.kind == other.kind);
     let first = joins.last()?;
     let times = joins.iter().filter(|join| join.node == first.node).count();
     let says = format!("{} joined {times} times from here on, and got no record", first.node);

@@ -202,21 +202,30 @@ fn record_of_commit<'a>(
     })
 }
 
-/// Gives an unexplained violation the loss of committed metadata as its cause, if that came first. After such a loss
-/// partitions may be created again, and brokers may refuse to continue.
-pub(crate) fn or_lost_metadata(index: &Index<'_>, mut violation: Violation) -> Violation {
-    let lost = index.replicas.breaches().iter().find(|breach| {
-        breach.invariant == Invariant::CommittedStays && breach.partition.topic.as_str() == METADATA
-    });
-    if let Some(evidence) = lost.and_then(|breach| breach.violation.why.last())
-        && violation.cause == Cause::Unexplained
-        && violation.why.iter().any(|it| it.event > evidence.event)
-    {
-        violation.cause = Cause::MetadataLost;
-        violation.why.push(evidence.clone());
-        violation.why.sort_by_key(|evidence| evidence.event);
+/// Gives a violation without a cause an earlier loss of committed records: in the metadata, in its own partition, or in the
+/// topic of a coordinator. The lost record may be a marker or a decision, of which the history has no other trace.
+pub(crate) fn or_earlier_loss(index: &Index<'_>, violation: Violation) -> Violation {
+    if violation.cause != Cause::Unexplained {
+        return violation;
     }
-    violation
+    let breaches = index.replicas.breaches().iter();
+    let mut losses = breaches.filter(|breach| breach.invariant == Invariant::CommittedStays);
+    let found = losses.find_map(|loss| {
+        let evidence = loss.violation.why.last()?;
+        let is_earlier = violation.why.iter().any(|it| it.event > evidence.event);
+        let first = loss.violation.records.first()?.offset;
+        let mut own = violation.records.iter().filter(|it| it.partition == loss.partition);
+        let is_related = match loss.partition.topic.as_str() {
+            METADATA => return is_earlier.then(|| (Cause::MetadataLost, evidence.clone())),
+            internal if internal.starts_with("__") => is_earlier,
+            _ => own.any(|record| record.offset >= first),
+        };
+        (is_related && loss.excused).then(|| (loss.violation.cause, evidence.clone()))
+    });
+    match found {
+        Some((cause, evidence)) => Violation { cause, ..violation }.with([evidence]),
+        None => violation,
+    }
 }
 
 /// Returns the power loss by which the coordinators forgot a transactional producer, if it came after the producer had its

@@ -35,7 +35,7 @@ pub(crate) use again::{Again, Doing, Repetition, why_again};
 pub(crate) use behind::{why_behind, why_unsettled};
 pub(crate) use delays::Delays;
 pub(crate) use lost::{
-    Loss, TRANSACTIONS_TOPIC, or_lost_metadata, why_commit_lost, why_lost, why_vanished, wiped,
+    Loss, TRANSACTIONS_TOPIC, or_earlier_loss, why_commit_lost, why_lost, why_vanished, wiped,
 };
 pub(crate) use never::{Missed, why_begun_behind, why_committed, why_never};
 pub(crate) use order::{why_doubled, why_out_of_order};
@@ -43,5 +43,7 @@ pub(crate) use reason::Reason;
 pub(crate) use refused::{GivenUp, why_given_up, why_never_sent, why_not_started, why_uncommitted};
 pub(crate) use shares::{Hold, Queue};
 pub(crate) use tenures::{Tenures, withdrawal};
-pub(crate) use transactions::{refused_marker, why_it_counts, why_it_is_aborted};
+pub(crate) use transactions::{
+    may_forget_producer, refused_marker, why_it_counts, why_it_is_aborted,
+};
 pub(crate) use words::{said, said_end, shown};

@@ -11,6 +11,7 @@ use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
+use super::never::lost_before;
 use super::{Reason, behind::why_behind, words::said};
 use crate::{Evidence, index::Index, owed::Owed, verdict::ranges};
 
@@ -200,6 +201,10 @@ impl<'i, 'a> Queue<'i, 'a> {
         let told =
             self.finals.get(&place).into_iter().flatten().map(|(event, how, _)| (*event, *how));
         if let Some((end, how)) = ends.chain(told).next() {
+            // That delivery had another record, which the log has lost.
+            if let Some(lost) = lost_before(index, owed.acked, end.id) {
+                return self.reason(lost.cause, [end]);
+            }
             let cause = match (how, failure.filter(|failure| failure.id < end.id)) {
                 (Settlement::Rejected, _) => Cause::Rejected,
                 (Settlement::Accepted, Some(_)) => Cause::SkippedAfterError,

@@ -1,7 +1,7 @@
 //! Says why a transaction did not end as its program was told, and what its end did to a group.
 
 use retrial_history::{
-    ClientEvent, DecisionReason, Event, EventId, Failure, NodeName, TransactionChange,
+    ClientEvent, DecisionReason, Event, EventId, Failure, FaultKind, NodeName, TransactionChange,
     TransactionResult,
 };
 use retrial_plan::Cause;
@@ -27,10 +27,8 @@ pub(crate) fn why_it_counts(
                 let node = &index.history.event(event).node;
                 let id = transaction.transactional_id;
                 let says = format!("{node} became the producer with transactional.id {id}");
-                let expiration = index.history.setup.producer_id_expiration.as_nanos();
                 let may_forget = index.incarnations.have_deletions()
-                    || index.is_compacted(partition)
-                    || u128::from(index.history.event(late).at) >= expiration;
+                    || may_forget_producer(index, partition, index.history.event(late).at);
                 let cause = if may_forget { Cause::ProducerForgotten } else { Cause::LateAppend };
                 Some((cause, event, says))
             }
@@ -254,4 +252,17 @@ fn ended_before(index: &Index<'_>, node: &NodeName, error: EventId) -> Option<(C
         DecisionReason::Replaced => return None,
     };
     Some((cause, Evidence::new(event, says)))
+}
+
+/// True if the partition's leader may no longer know a producer that has been idle there for so many nanoseconds.
+pub(crate) fn may_forget_producer(
+    index: &Index<'_>,
+    partition: &TopicPartition,
+    idle: u64,
+) -> bool {
+    // Half of the time, because the timestamps of records decide.
+    index.is_compacted(partition)
+        || index.incarnations.was_made_again(partition)
+        || u128::from(idle) >= index.history.setup.producer_id_expiration.as_nanos() / 2
+        || index.has_fault(FaultKind::MovedClock)
 }

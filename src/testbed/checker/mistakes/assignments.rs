@@ -1,16 +1,37 @@
 //! Checks what coordinators and leaders decide for groups: a generation assigns all partitions, and a share group gives a
-//! record up only at its limit.
+//! record up only at its limit, and ends a delivery as its member said.
 
-use retrial_history::{Event, GroupChange, GroupSetup};
+use retrial_history::{ClientEvent, Event, EventId, GroupChange, GroupSetup, Settlement};
 use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
+use rustc_hash::FxHashMap as HashMap;
 
 use super::mistake::Checked;
 use crate::{Violation, index::Index, verdict::at};
 
+/// The records that count as accepted by a member that has no answer yet, each with the leader's event.
+type Accepted<'a> = HashMap<(&'a str, &'a TopicPartition, i64), EventId>;
+
 pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
+    let mut accepted = Accepted::default();
     for event in &index.history.events {
+        if let Some(violation) = ended_otherwise(&mut accepted, event) {
+            checked.add(index.group_of(&event.node), violation);
+        }
         let Some((group, change)) = event.kind.group() else { continue };
+        match change {
+            GroupChange::Settled { client, records, how: Settlement::Accepted, .. } => {
+                let offsets = records.offsets();
+                accepted.extend(offsets.map(|it| ((&**client, &records.partition, it), event.id)));
+            }
+            // The member's next acknowledgement is about this delivery.
+            GroupChange::Acquired { client, records } => {
+                for offset in records.offsets() {
+                    accepted.remove(&(&**client, &records.partition, offset));
+                }
+            }
+            _ => {}
+        }
         let Some(setup) = index.history.setup.groups.get(group) else { continue };
         let found =
             left_out(index, setup, event, change).or_else(|| given_up_early(setup, event, change));
@@ -55,4 +76,23 @@ fn given_up_early(group: &GroupSetup, event: &Event, change: &GroupChange) -> Op
         format!("{} gave up {records} after delivery {} of {limit}", event.node, records.delivery);
     let violation = Violation::new("given-up-early", &*what, Cause::WrongShareState);
     Some(violation.because(event.id, what).of([at(&records.partition, records.first)]))
+}
+
+/// Checks that no leader has taken a record for accepted that its member has only released. A leader also confirms
+/// acknowledgements that it ignores, so the absence of a release says nothing.
+fn ended_otherwise<'a>(accepted: &mut Accepted<'a>, event: &'a Event) -> Option<Violation> {
+    let ClientEvent::Acknowledged { partition, offsets, how, .. } = event.kind.client()? else {
+        return None;
+    };
+    let node = &*event.node;
+    let settled = offsets
+        .iter()
+        .filter_map(|offset| Some((*offset, accepted.remove(&(node, partition, offset.0))?)));
+    let (offset, by) = settled.last().filter(|_| *how == Settlement::Released)?;
+    let place = at(partition, offset);
+    let what = format!("{node} released {place}, and its leader took it for accepted");
+    let violation = Violation::new("wrong-acknowledgement", what, Cause::WrongShareState)
+        .because(by, format!("{place} counts as accepted"))
+        .because(event.id, format!("{node} had released it"));
+    Some(violation.of([place]))
 }

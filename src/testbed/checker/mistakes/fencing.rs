@@ -4,12 +4,13 @@
 use std::ops::Range;
 
 use retrial_history::{
-    DecisionReason, Event, EventId, FaultKind, MachineEvent, TransactionChange, TransactionResult,
+    DecisionReason, Event, EventId, MachineEvent, TransactionChange, TransactionResult,
 };
 use retrial_plan::Cause;
 use retrial_types::{SortedMap, TopicPartition};
 
-use super::mistake::{Checked, has_fault};
+use super::mistake::Checked;
+use crate::causes::may_forget_producer;
 use crate::transactions::{Append, Transaction};
 use crate::{Violation, index::Index, verdict::at};
 
@@ -19,6 +20,9 @@ pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
         if let Some(violation) = not_fenced(index, transaction) {
             checked.add(None, violation);
         }
+        if let Some(violation) = aborted_in_same_epoch(index, transaction) {
+            checked.add(index.group_of(transaction.node), violation);
+        }
         if let Some(violation) = committed_after_abort(index, transaction) {
             checked.add(index.group_of(transaction.node), violation);
         }
@@ -27,7 +31,7 @@ pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
         // The last batch of each producer, and its last marker.
         let mut last = SortedMap::new();
         let mut markers = SortedMap::new();
-        for append in index.transactions.uncompacted(partition) {
+        for &append in index.transactions.uncompacted(partition) {
             let before = last.insert(append.producer, append);
             let marker = append.marker().and_then(|_| markers.insert(append.producer, append));
             let earlier =
@@ -63,12 +67,7 @@ fn of_older_epoch(
         _ => return None,
     };
     let [since, taken] = [first, second].map(|append| index.history.event(append.event));
-    // Half of the time, because the timestamps of records decide.
-    let may_forget = index.is_compacted(partition)
-        || index.incarnations.was_made_again(partition)
-        || u128::from(taken.at - since.at)
-            >= index.history.setup.producer_id_expiration.as_nanos() / 2
-        || has_fault(index, FaultKind::MovedClock);
+    let may_forget = may_forget_producer(index, partition, taken.at - since.at);
     let place = at(partition, second.batch.base);
     let what = format!("{} appended {place} for a {whose} that was replaced", taken.node);
     let says = format!("offset {} has a later epoch of that {whose}", first.batch.base);
@@ -116,6 +115,25 @@ fn not_fenced(index: &Index<'_>, transaction: &Transaction<'_>) -> Option<Violat
     .because(replaced, format!("{other} became the producer with transactional.id {id}"))
     .because(event, what);
     Some(violation.of([at(acked.partition, acked.offset)]))
+}
+
+/// Checks that a coordinator that aborts a transaction by itself also raises its producer's epoch. The producer would otherwise go
+/// on, and commit the rest of its records.
+fn aborted_in_same_epoch(index: &Index<'_>, transaction: &Transaction<'_>) -> Option<Violation> {
+    let acked = transaction.sent.iter().find_map(|record| index.ack_of(record))?;
+    let log = index.transactions.uncompacted(acked.partition);
+    let batch = log.get(log.partition_point(|it| it.batch.last < acked.offset))?;
+    let marker = index.transactions.abort_of(&acked)?;
+    let (decided, _, reason) = decisions(index, transaction, batch.event..marker.event).next()?;
+    let is_same = batch.part?.producer_epoch == marker.part?.producer_epoch;
+    let is_known = !index.incarnations.was_made_again(acked.partition);
+    (is_same && is_known && reason != DecisionReason::Asked).then(|| {
+        let what = format!("{} was aborted, and its producer keeps its epoch", transaction.name());
+        Violation::new("zombie-write", &*what, Cause::NotFenced)
+            .because(decided.id, format!("{} aborted it: {reason}", decided.node))
+            .because(marker.event, what)
+            .of([at(acked.partition, acked.offset)])
+    })
 }
 
 /// Checks that no commit is confirmed after the coordinator has aborted the transaction by itself.

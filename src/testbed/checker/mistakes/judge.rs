@@ -3,8 +3,8 @@
 use retrial_history::FaultKind;
 use retrial_plan::Cause;
 
-use super::mistake::{Checked, has_fault, may_have_losses};
-use super::{answers, assignments, fencing, markers, reads, remains};
+use super::mistake::{Checked, may_have_losses};
+use super::{answers, assignments, copies, fencing, markers, members, reads, remains, stuck};
 use crate::{Verdict, Violation, index::Index, survival};
 
 /// Checks that brokers, coordinators and clients made no mistake.
@@ -49,10 +49,16 @@ fn in_events<'i>(index: &'i Index<'_>) -> &'i Checked {
         if may_have_losses(index) {
             return checked;
         }
+        copies::check(index, &mut checked);
+        members::check(index, &mut checked);
+        let producers = index.history.setup.producers.keys();
+        for violation in producers.filter_map(|it| stuck::stuck_producer(index, it)) {
+            checked.add(None, violation);
+        }
         fencing::check(index, &mut checked);
         markers::check(index, &mut checked);
         // Only a wrong clock makes retention come before its time.
-        if index.incarnations.have_deletions() && !has_fault(index, FaultKind::MovedClock) {
+        if index.incarnations.have_deletions() && !index.has_fault(FaultKind::MovedClock) {
             for early in survival::deleted_too_early(index, None) {
                 checked.add(None, early);
             }

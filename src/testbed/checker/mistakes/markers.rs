@@ -26,7 +26,7 @@ pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
         let copies = copies(index, partition);
         // The first batch of each producer since its last marker.
         let mut open = SortedMap::new();
-        for append in index.transactions.uncompacted(partition) {
+        for &append in index.transactions.uncompacted(partition) {
             if !(log.start..log.end).contains(&append.batch.base) {
                 continue;
             }

@@ -1,6 +1,6 @@
 //! Defines a mistake, and says when the history is too incomplete to find one.
 
-use retrial_history::{EventId, FaultKind, Loss, MachineEvent};
+use retrial_history::{EventId, FaultKind, Loss};
 use retrial_plan::Cause;
 use retrial_types::TopicPartition;
 
@@ -85,17 +85,11 @@ impl Mistake {
 /// True if a log may have lost records that were committed. What was read then differs from the logs at the end.
 pub(super) fn may_have_losses(index: &Index<'_>) -> bool {
     let has_lost_disk = index.stops.values().flatten().any(|(_, loss)| *loss == Loss::Power)
-        || has_fault(index, FaultKind::WipedDisk);
+        || index.has_fault(FaultKind::WipedDisk);
     // The model of the replicas sees every loss of a partition that has several.
     let has_single_replica =
         index.replicas.partitions().any(|it| index.incarnations.last(it.id).was_alone);
     index.replicas.breaches().iter().any(|breach| breach.excused)
         || !index.damages.is_empty()
         || has_lost_disk && has_single_replica
-}
-
-pub(super) fn has_fault(index: &Index<'_>, wanted: FaultKind) -> bool {
-    index.faults.iter().any(|event| {
-        matches!(event.kind.machine(), Some(MachineEvent::Fault { fault, .. }) if *fault == wanted)
-    })
 }

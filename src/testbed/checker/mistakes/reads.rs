@@ -198,7 +198,9 @@ impl<'a> Reads<'_, 'a> {
         let is_out_of_range = why.is_reset() && self.out_of_range.get(node) > Some(&since);
         let start = self.index.incarnations.at(partition, event.id).start_at(event.id);
         let (shown, _) = self.marks.of(partition)?;
-        let is_false = (is_out_of_range || *why == PositionReason::LogTruncated)
+        // A consumer asks for the committed offset only if it has no position.
+        let is_asked = matches!(why, PositionReason::LogTruncated | PositionReason::Committed);
+        let is_false = (is_out_of_range || is_asked)
             && (start..=shown).contains(&cursor)
             && *offset != cursor
             && !self.too_far.contains(&since)

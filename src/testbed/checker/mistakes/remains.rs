@@ -7,6 +7,7 @@ use retrial_plan::{Cause, Guarantee, RecordAt};
 use retrial_types::{SortedMap, TopicPartition};
 
 use super::mistake::{Checked, may_have_losses};
+use super::stuck::stuck_owner;
 use crate::index::{Acked, Index};
 use crate::{
     Evidence, Verdict, Violation, liveness, positions, shares, survival, transactions, verdict::at,
@@ -14,9 +15,9 @@ use crate::{
 use crate::{causes::refused_marker, compaction::covers, delivery::Ledger};
 
 /// With these a partition may rightly have no owner.
-const LEAVE_NO_OWNER: [Cause; 6] = {
+const LEAVE_NO_OWNER: [Cause; 5] = {
     use Cause::*;
-    [NeverAssigned, NoLeader, ProgramFailed, PollTimeout, RebalanceLoop, Fenced]
+    [NeverAssigned, NoLeader, ProgramFailed, PollTimeout, RebalanceLoop]
 };
 
 pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
@@ -35,6 +36,13 @@ pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
                 }
                 _ => {}
             }
+        }
+    }
+    for (group, _) in
+        setup.groups.iter().filter(|(_, it)| !it.reader && it.delivery_limit.is_none())
+    {
+        if let Some(violation) = stuck_owner(index, group) {
+            checked.add(Some(group), violation);
         }
     }
     if index.no_end().is_some() {
@@ -105,7 +113,8 @@ fn of_share_group(index: &Index<'_>, group: &str, checked: &mut Checked) {
     let of_locks = [Guarantee::OneHolder, Guarantee::AcknowledgedIsFinal];
     let verdicts = of_locks.into_iter().filter_map(|it| shares::judge(index, it, group));
     let processed = Ledger::processed(index, group).at_least_once();
-    for wrong in verdicts.chain([processed]).flat_map(unexplained) {
+    let drained = index.stood_still.map(|_| liveness::lag_drains(index, group));
+    for wrong in verdicts.chain([processed]).chain(drained).flat_map(unexplained) {
         let since = wrong.why.first().map(|first| first.event).unwrap_or_default();
         checked.add_at(since, Some(group), Violation { cause: Cause::WrongShareState, ..wrong });
     }
@@ -133,6 +142,10 @@ fn why_gone(index: &Index<'_>, acked: &Acked<'_>) -> Option<(Cause, Evidence)> {
     if let Some(there) = log.records.iter().find(|it| it.id.as_ref() == Some(record)) {
         let says = format!("{record} is at {}", at(partition, there.offset));
         return Some((Cause::WrongAnswer, Evidence::new(log.event, says)));
+    }
+    if let Some(marker) = index.transactions.abort_of(acked) {
+        let says = format!("the marker at offset {} aborts it", marker.batch.base);
+        return Some((Cause::WrongOutcome, Evidence::new(marker.event, says)));
     }
     let mut meanwhile = index.history.events.get(sent.0 as usize..event.0 as usize)?.iter();
     let duplicate = meanwhile.rfind(|it| match it.kind.log() {
@@ -173,7 +186,8 @@ fn without_owner(
         }
         let node = &event.node;
         let had_it = match &event.kind {
-            EventKind::Machine(MachineEvent::Started { .. }) => members.insert(node, false),
+            EventKind::Machine(MachineEvent::Started { .. })
+            | EventKind::Client(ClientEvent::LeftGroup { .. }) => members.insert(node, false),
             EventKind::Machine(MachineEvent::Stopped { .. })
             | EventKind::Program(ProgramEvent::ConsumerClosed) => members.remove(node),
             EventKind::Client(
@@ -216,11 +230,13 @@ fn may_keep_member(index: &Index<'_>, group: &str, then: EventId) -> bool {
     last.is_some_and(|last| u128::from(history.event(then).at - last.at) < session)
 }
 
-/// True if the member's last process has joined its group before this event.
+/// True if the member's last process has joined its group before this event, and has not left it since.
 fn has_joined(index: &Index<'_>, member: &NodeName, before: EventId) -> bool {
     let own =
         index.history.events[..before.0 as usize].iter().rev().filter(|it| it.node == *member);
-    let mut of_process = own.take_while(|event| !event.kind.is_stop());
+    let mut of_process = own.take_while(|event| {
+        !event.kind.is_stop() && !matches!(event.kind.client(), Some(ClientEvent::LeftGroup { .. }))
+    });
     of_process.any(|event| matches!(event.kind.client(), Some(ClientEvent::Joined { .. })))
 }
 

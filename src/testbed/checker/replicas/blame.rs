@@ -99,6 +99,7 @@ impl Partition<'_> {
             | Invariant::ProducersFollowLog
             | Invariant::SyncedStays
             | Invariant::IsrByLeader
+            | Invariant::FollowerSyncs
             | Invariant::ReassignmentWaits
             | Invariant::HighWatermarkRises => None,
             Invariant::Heals if divergence.is_none() => self.why_behind(machines),

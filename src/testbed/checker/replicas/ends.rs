@@ -137,6 +137,21 @@ impl<'a> Partition<'a> {
         })
     }
 
+    /// Checks that a follower has synced what it had to, when it appends what it has fetched since. A power loss could otherwise
+    /// leave old records among the new ones, or take acknowledged ones.
+    pub(super) fn has_synced(&mut self, event: &'a Event) -> Option<Seen> {
+        self.examine(Invariant::FollowerSyncs);
+        // The batches of one fetch come at the same time.
+        let owed = self.replica(&event.node).owes_sync.take_if(|owed| owed.at < event.at)?;
+        let node = &event.node;
+        let what = format!("{node} appends to {}, and has not synced its last change", self.id);
+        let why = vec![
+            Evidence::new(owed.id, format!("{node} changes {}, and must sync that", self.id)),
+            Evidence::new(event.id, what.clone()),
+        ];
+        Some(Seen::new(Invariant::FollowerSyncs, what, why))
+    }
+
     /// Takes other replicas, and checks that none that is in sync goes while an added one is behind. `isr` is the ISR of the
     /// same decision, if that has grown.
     pub(super) fn reassigned(

@@ -27,6 +27,11 @@ pub(super) fn judge(partition: &mut Partition<'_>, event: EventId) -> Vec<Seen> 
     match reported.leader {
         None => found.push(not_healed(format!("{id} has no leader"), since, event)),
         Some(leader) => {
+            let replica = partition.replicas.get(&**leader);
+            if replica.is_some_and(|it| it.leads.is_none()) && !partition.was_alone {
+                let what = format!("{leader} is the leader of {id}, and does not lead it");
+                found.push(not_healed(what, since, event));
+            }
             if reported.isr != reported.replicas {
                 let missing: Vec<_> =
                     reported.replicas.difference(&reported.isr).copied().collect();

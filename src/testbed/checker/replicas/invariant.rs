@@ -41,11 +41,13 @@ pub enum Invariant {
     ReassignmentWaits,
     /// The controller takes a follower into the ISR only once for each request of a leader.
     IsrByLeader,
+    /// A follower syncs a truncation before it appends more, and with `flush.messages=1` also each fetch.
+    FollowerSyncs,
 }
 
 impl Invariant {
     /// Every invariant, in the order of the variants.
-    pub const ALL: [Invariant; 14] = [
+    pub const ALL: [Invariant; 15] = [
         Invariant::OneLeaderPerEpoch,
         Invariant::CommittedStays,
         Invariant::ReplicasAgree,
@@ -60,6 +62,7 @@ impl Invariant {
         Invariant::SyncedStays,
         Invariant::ReassignmentWaits,
         Invariant::IsrByLeader,
+        Invariant::FollowerSyncs,
     ];
 
     /// Returns Jepsen's name, or Kafka's words, for a breach of the invariant.
@@ -79,6 +82,7 @@ impl Invariant {
             Invariant::SyncedStays => "synced-lost",
             Invariant::ReassignmentWaits => "moved-too-early",
             Invariant::IsrByLeader => "isr-unasked",
+            Invariant::FollowerSyncs => "sync-left-out",
         }
     }
 }

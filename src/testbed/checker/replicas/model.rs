@@ -123,7 +123,7 @@ impl<'a> ReplicaModel<'a> {
             EventKind::Trial(TrialEvent::Phase { phase: Phase::Check }) => {
                 self.checking = Some(event.id)
             }
-            EventKind::Trial(TrialEvent::NoProgress { .. })
+            EventKind::Trial(TrialEvent::Phase { .. })
             | EventKind::Machine(MachineEvent::Crashed { .. }) => self.checking = None,
             _ => {}
         }
@@ -199,6 +199,7 @@ impl<'a> ReplicaModel<'a> {
                 let replica = partition.replica(&event.node);
                 let leader = leader.as_ref();
                 replica.followed.push(Followed { event: event.id, leader, epoch: *epoch });
+                replica.owes_sync = None;
                 replica.leads = None;
                 replica.confirmed = None;
             }
@@ -222,6 +223,10 @@ impl<'a> ReplicaModel<'a> {
     fn take_log(&mut self, event: &'a Event, id: &'a TopicPartition, change: &'a LogChange) {
         if let Some(batch) = change.batch() {
             let LogChange::Appended { producer_id, transaction, .. } = change else {
+                self.judge(id, |it, _| it.has_synced(event).into_iter().collect());
+                if self.setup.topics.get(id.topic.as_str()).is_some_and(|it| it.syncs_each_append) {
+                    self.owe_sync(event, id);
+                }
                 return self.entry(id).append(&event.node, batch, event.id);
             };
             self.entry(id)
@@ -235,6 +240,10 @@ impl<'a> ReplicaModel<'a> {
                 self.judge(id, |partition, _| {
                     partition.keeps_committed(&cut).into_iter().collect()
                 });
+                // A voter syncs it with the next records.
+                if to < from && id.topic.as_str() != METADATA {
+                    self.owe_sync(event, id);
+                }
                 self.entry(id).cut(cut);
             }
             LogChange::Restarted { offset: at } => {
@@ -248,6 +257,12 @@ impl<'a> ReplicaModel<'a> {
             LogChange::Cleaned { upto } => {
                 let partition = self.entry(id);
                 partition.cleaned = partition.cleaned.max(*upto);
+            }
+            LogChange::StartMoved { offset } => {
+                let partition = self.entry(id);
+                if partition.replica(&event.node).leads.is_some() {
+                    partition.cleaned = partition.cleaned.max(*offset);
+                }
             }
             LogChange::Recovered { end, .. } => {
                 let loss = self.machines.get(&*event.node).and_then(MachineState::loss);
@@ -270,8 +285,16 @@ impl<'a> ReplicaModel<'a> {
             LogChange::Flushed { upto } if !self.has_stopped(&event.node) => {
                 let replica = self.entry(id).replica(&event.node);
                 replica.synced = replica.synced.max(*upto).min(replica.log.end());
+                replica.owes_sync = None;
             }
             _ => {}
+        }
+    }
+
+    /// Apache Kafka syncs no truncation, and neither do its past behaviours.
+    fn owe_sync(&mut self, event: &'a Event, id: &'a TopicPartition) {
+        if !self.setup.apache_kafka && !self.setup.has_past_bugs() {
+            self.entry(id).replica(&event.node).owes_sync = Some(event);
         }
     }
 
@@ -417,6 +440,7 @@ impl<'a> Partition<'a> {
             replica.log.truncate(end);
             replica.loss = loss.or(replica.loss);
         }
+        replica.owes_sync = None;
         replica.synced = replica.synced.min(end);
         replica.compared = replica.compared.min(end);
         replica.high_watermark = replica.high_watermark.min(end);

@@ -1,6 +1,6 @@
 //! Keeps the state of one partition: its replicas, its leaders, and what the controller last reported.
 
-use retrial_history::{BatchAt, ElectionKind, EventId, NodeName};
+use retrial_history::{BatchAt, ElectionKind, Event, EventId, NodeName};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -14,6 +14,8 @@ pub(crate) struct Replica<'a> {
     pub(super) log: ReplicaLog,
     /// The log is durable before this offset.
     pub(super) synced: Offset,
+    /// The truncation or the append under the present leader that it has to sync next.
+    pub(super) owes_sync: Option<&'a Event>,
     pub(super) high_watermark: Offset,
     /// The log has been compared with the committed batches up to here.
     pub(super) compared: Offset,
@@ -89,7 +91,8 @@ pub(crate) struct Partition<'a> {
     /// The leader of each epoch, and since when.
     pub(super) leaders: SortedMap<i32, (&'a NodeName, EventId)>,
     pub(super) committed: Committed<'a>,
-    /// Compaction has rewritten batches before this offset on some replica, so they are compared no more.
+    /// Batches before this offset are compared no more: compaction has rewritten them on some replica, or a leader has deleted
+    /// them. A follower then keeps what differs there for a moment, and never serves it.
     pub(super) cleaned: Offset,
     pub(super) reported: Option<Reported<'a>>,
     /// The ISR of each partition epoch.

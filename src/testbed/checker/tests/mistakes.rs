@@ -367,6 +367,109 @@ fn a_group_is_given_all_of_its_work() {
         = wrong-share-state billing processed-at-least-once 0@0
         * b1 unlocks 0 billing/1 released => billing/1 is-told 0 accepted; b2 serves 0 committed; b2 locks 0 billing/2 1
         = wrong-share-state billing acknowledged-is-final 0@0
+        * b1 unlocks 0 billing/1 released => b1 unlocks 0 billing/1 accepted; billing/1 is-told 0 released
+        = wrong-share-state cluster protocol-kept 0@0
         ",
     );
+}
+
+#[test]
+fn each_replica_of_a_compacted_log_has_the_last_record_of_each_key() {
+    judge_stories(
+        "
+        # a follower recovers its log after a compaction
+        compacts-orders
+        shop acks 0..2
+        b2 compacts 2
+        b2 finds 0..2 0
+        = holds cluster protocol-kept
+        * finds 0..2 => finds 1..2
+        = removed-by-compaction cluster protocol-kept 0@0
+        It may lack the end of the log, and a record that another one may have replaced.
+        * finds 0..2 => finds 0..1
+        = holds cluster protocol-kept
+        * b2 finds 0..2 => till sends till#0; b2 finds 1..2
+        = holds cluster protocol-kept
+
+        # a marker stays for a minute
+        compacts-orders
+        till initialises till
+        b1 takes 7@0 7@1:abort 8@2
+        shop acks 2
+        b2 compacts 2
+        b2 finds 2 0
+        = removed-by-compaction cluster protocol-kept 0@1
+        * b2 compacts => wait 60000; b2 compacts
+        = holds cluster protocol-kept
+        ",
+    );
+}
+
+#[test]
+fn a_coordinator_that_aborts_a_transaction_raises_the_epoch() {
+    judge_stories(
+        "
+        # a transaction times out
+        shop initialises till
+        shop opens
+        b1 takes 7@0/3
+        shop acks 0
+        b1 decides till abort timeout
+        b1 takes 7@1:abort/4
+        = holds cluster protocol-kept
+        * abort/4 => abort/3
+        = not-fenced cluster protocol-kept 0@0
+        * timeout; b1 takes 7@1:abort/4 => asked; b1 takes 7@1:abort/3
+        = holds cluster protocol-kept
+        ",
+    );
+}
+
+#[test]
+fn a_loss_of_committed_records_explains_what_nothing_else_does_behind_it() {
+    judge_stories(
+        "
+        # a group stays behind after an unclean election
+        c makes b1,b2
+        b1 leads 0@0
+        b1 writes 0 0
+        b2 copies 0 0
+        b1 shows 1
+        b2 recovers 0
+        c elects b2 unclean
+        b2 leads 1@0
+        shop acks 0
+        billing/1 boots
+        billing/1 joins 1 orders-0
+        log 0
+        = unclean-election billing lag-drains 0@0
+        * b2 recovers 0 =>
+        = unexplained billing lag-drains 0@0
+        ",
+    );
+}
+
+#[test]
+fn a_producer_sends_again_when_the_cluster_has_healed() {
+    let expired = (1..=5).map(|number| {
+        format!(
+            "shop sends shop#{number}\nshop is-refused orders-0@shop#{number} TimeoutException\n"
+        )
+    });
+    judge_stories(&format!(
+        "
+        # five records expire in a row
+        shop acks 0
+        trial heals
+        wait 4000
+        {}
+        log 0
+        = send-stuck cluster protocol-kept 0@0
+        * wait 4000 =>
+        = holds cluster protocol-kept
+        * log 0 => shop retries orders-0; log 0
+        = holds cluster protocol-kept
+        ",
+        expired.collect::<String>()
+    ));
 }

@@ -7,6 +7,7 @@ mod expectations;
 mod faults;
 mod groups;
 mod logs;
+mod members;
 mod mistakes;
 mod mutations;
 mod owed;

@@ -77,7 +77,7 @@ const REPLICAS: &str = "
     # Leadership moves, uncommitted records are truncated, and the ISR shrinks and grows, all as in Kafka.
     =>
     b1 writes 2 0; c shrinks b2,b3; c elects b2; b2 leads 1@2; b3 follows b2 1; b2 writes 2 1
-    b3 copies 2 1; b2 shows 3; b1 follows b2 1; b1 cuts 3..2; b1 copies 2 1; c grows b1,b2,b3
+    b3 copies 2 1; b2 shows 3; b1 follows b2 1; b1 cuts 3..2; b1 syncs 2; b1 copies 2 1; c grows b1,b2,b3
     b2 confirms b1,b2,b3 3; b1 shows 3; b3 shows 3; trial checks =>
 
     # A follower keeps what is committed.
@@ -91,6 +91,18 @@ const REPLICAS: &str = "
     b2 syncs 2; c assigns b1,b3; c assigns b1,b2,b3; b2 crashes; b2 boots; b2 recovers 0 =>
     b2 lies; b2 syncs 2; b2 loses-power; b2 boots; b2 recovers 1 =>
 
+    # A follower syncs a truncation before it appends what the same leader has there.
+    b2 cuts 2..2; b1 writes 2 0; b2 copies 2 0 =9; b2 cuts 3..2; b2 copies 2 0 => !follower-syncs Unexplained
+    b1 writes 2 0; b2 copies 2 0 =9; b2 cuts 3..2; b2 syncs 2; b2 copies 2 0 =>
+
+    # With `flush.messages=1` it also syncs each fetch.
+    syncs-each-append; b2 syncs 2; b1 writes 2..3 0; b2 copies 2 0; b2 copies 3 0 => !follower-syncs Unexplained
+    syncs-each-append; b2 syncs 2; b1 writes 2..3 0; b2 copies 2 0; b2 syncs 3; b2 copies 3 0 =>
+
+    # A follower may keep another record below its leader's start, because nothing tells it of that.
+    b1 writes 2 0; b2 copies 2 0 =9; c shrinks b1; b1 shows 3; b2 shows 3 => !replicas-agree Unexplained
+    b1 writes 2 0; b2 copies 2 0 =9; c shrinks b1; b1 shows 3; b1 expires 3; b2 shows 3 =>
+
     # The controller takes a follower into the ISR once for each request.
     c shrinks b1,b2; c grows b1,b2,b3; c shrinks b1,b2; c grows b1,b2,b3 unasked => !isr-by-leader Unexplained
 
@@ -98,6 +110,9 @@ const REPLICAS: &str = "
     c assigns b1,b2,b3,b4; c assigns b2,b3,b4 => !reassignment-waits Unexplained
     c assigns b1,b2,b3,b4; c grows b1,b2,b3,b4; c assigns b2,b3,b4 =>
     c assigns b1,b2,b3,b4,b5; c grows b1,b2,b3,b4; c assigns b1,b2,b3 =>
+
+    # The controller has not noticed that the leader's process has ended.
+    b1 crashes; b1 boots; trial checks; stuck no answer => !heals Unexplained
 
     # An unclean election is not the reason why a follower stays behind.
     c shrinks b1; c elects b1 unclean; b1 leads 1@2; trial checks => !heals Unexplained
@@ -130,7 +145,7 @@ const REPLICAS: &str = "
     c elects b2; b2 leads 1@1 => committed-stays UnflushedPowerLoss
 
     # Records that it fetched, cut and fetched again are no difference.
-    b2 recovers 1; b2 copies 1 5; b2 shows 1; b2 cuts 2..1; b2 copies 1 0; b2 shows 2 =>
+    b2 recovers 1; b2 copies 1 5; b2 shows 1; b2 cuts 2..1; b2 syncs 1; b2 copies 1 0; b2 shows 2 =>
 
     # The high watermark waits for the ISR. The leader may know one that no broker has reported.
     b1 writes 2 0; b2 copies 2 0; b1 shows 3 => !high-watermark-within-isr Unexplained
@@ -252,8 +267,8 @@ const DEPOSED: &str = "
 #[test]
 fn a_divergence_names_the_omission_of_the_follower() {
     let cases = "
-        b1 parts b2@2; b1 cuts 3..2; b1 copies 2 1 =5; b1 shows 3 =>
-        b1 parts b2@2; b1 shows 3; b1 cuts 3..2
+        b1 parts b2@2; b1 cuts 3..2; b1 syncs 2; b1 copies 2 1 =5; b1 shows 3 =>
+        b1 parts b2@2; b1 shows 3; b1 cuts 3..2; b1 syncs 2
         b1 copies 2 1 =5 => !replicas-agree ShownBeforeTruncation
         b1 shows 3; b2 writes 3 1; b3 copies 3 1; b1 copies 3 1; c grows b1,b2,b3; b2 shows 4
         trial checks => !replicas-agree NotTruncated, !heals NotTruncated";
@@ -270,6 +285,7 @@ fn a_follower_that_sleeps_through_epochs_is_a_stale_one() {
         b2 leads 1@2
         b1 follows b2 1
         b1 cuts 3..2
+        b1 syncs 2
         b2 writes 2 1 =5
         b1 copies 2 1 =5
         b2 shows 3

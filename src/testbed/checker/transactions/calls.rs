@@ -10,6 +10,8 @@ use rustc_hash::FxHashMap as HashMap;
 
 use crate::Evidence;
 
+use crate::index::Acked;
+
 /// The calls of one transaction.
 #[derive(Clone, Debug)]
 pub(crate) struct Transaction<'a> {
@@ -86,7 +88,28 @@ pub(crate) struct Transactions<'a> {
     /// When offsets became part of a transaction, by client: as the coordinator took them, and as the client was told.
     pending: HashMap<&'a str, Vec<EventId>>,
     /// Appends to each partition, in order.
-    appended: HashMap<&'a TopicPartition, Vec<Append>>,
+    appended: HashMap<&'a TopicPartition, Appends>,
+}
+
+/// The batches that the leaders of a partition have appended.
+#[derive(Debug, Default)]
+struct Appends {
+    all: Vec<Append>,
+    /// Those that no later leader has replaced.
+    kept: Vec<Append>,
+}
+
+impl Extend<Append> for Appends {
+    fn extend<I: IntoIterator<Item = Append>>(&mut self, appends: I) {
+        for append in appends {
+            self.all.push(append);
+            let kept = &mut self.kept;
+            if kept.last().is_none_or(|last| last.batch.epoch <= append.batch.epoch) {
+                kept.truncate(kept.partition_point(|it| it.batch.base < append.batch.base));
+                kept.push(append);
+            }
+        }
+    }
 }
 
 /// A batch as a leader appended it.
@@ -271,21 +294,21 @@ impl<'a> Transactions<'a> {
 
     /// Returns the last event by which a leader appended the record at this offset.
     pub(crate) fn append_of(&self, partition: &TopicPartition, offset: i64) -> Option<EventId> {
-        let mut appended = self.appended.get(partition)?.iter();
+        let mut appended = self.appended.get(partition)?.all.iter();
         Some(appended.rfind(|it| (it.batch.base.0..=it.batch.last.0).contains(&offset))?.event)
     }
 
     /// Returns the batches of the partition, without those that later leaders have replaced. Unlike the log at the end it has
     /// those that compaction has removed.
-    pub(crate) fn uncompacted(&self, partition: &TopicPartition) -> Vec<Append> {
-        let mut log: Vec<Append> = Vec::new();
-        for append in self.appended.get(partition).into_iter().flatten() {
-            if log.last().is_none_or(|last| last.batch.epoch <= append.batch.epoch) {
-                log.truncate(log.partition_point(|it| it.batch.base < append.batch.base));
-                log.push(*append);
-            }
-        }
-        log
+    pub(crate) fn uncompacted(&self, partition: &TopicPartition) -> &[Append] {
+        self.appended.get(partition).map_or(&[], |appended| &appended.kept)
+    }
+
+    /// Returns the marker by which the log has aborted the record, whatever its program was told.
+    pub(crate) fn abort_of(&self, acked: &Acked<'_>) -> Option<Append> {
+        self.of_record(acked.record)?;
+        let marker = self.marker_behind(acked.partition, acked.offset)?;
+        (marker.marker() == Some(TransactionResult::Abort)).then_some(marker)
     }
 
     /// Returns the first marker that was appended for the record's producer behind the record.

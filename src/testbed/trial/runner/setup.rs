@@ -97,6 +97,7 @@ fn of_topic(plan: &Plan, name: &str, defaults: &TopicConfig) -> TopicSetup {
         partitions: topic.partitions,
         min_insync_replicas: replicas(&config),
         compacted: config.cleanup_policy != CleanupPolicy::Delete,
+        syncs_each_append: config.flush_messages == Some(1) && !changes,
         tombstones_stay: is_fixed
             .then(|| Duration::from_millis(config.delete_retention_ms.unsigned_abs())),
         retention: config.retention.filter(|_| is_fixed),

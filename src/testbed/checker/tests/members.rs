@@ -1,0 +1,141 @@
+//! Shows the mistakes of a group's members and of its coordinator that a later rebalance would hide.
+
+use super::judge_stories;
+
+#[test]
+fn a_member_that_was_removed_gives_its_partitions_up() {
+    judge_stories(
+        "
+        # a member learns that it is none, and joins again
+        shop acks 0
+        billing/1 joins 1 orders-0
+        billing/1 leaves poll-timeout
+        billing/1 loses orders-0
+        b1 admits m-2 billing/1
+        billing/1 joins 3 orders-0
+        = holds cluster protocol-kept
+        * billing/1 loses orders-0 =>
+        = not-revoked cluster protocol-kept 0@0
+        Its old membership may go on after all.
+        * billing/1 loses orders-0; b1 admits m-2 billing/1 =>
+        = holds cluster protocol-kept
+        ",
+    );
+}
+
+#[test]
+fn a_stable_group_rebalances_when_it_loses_a_member() {
+    judge_stories(
+        "
+        # a session ends, and the member returns later
+        shop acks 0
+        b1 generation 1 billing/1=orders-0 billing/2=orders-1
+        step 0 b1 removes billing/1; b1 rebalances timeout
+        b1 admits m-2 billing/1
+        = holds cluster protocol-kept
+        * step 0 b1 removes billing/1 => b1 removes billing/1; step 0 b1 pauses
+        = no-owner cluster protocol-kept
+        ",
+    );
+}
+
+#[test]
+fn a_commit_does_not_outlive_its_generation() {
+    judge_stories(
+        "
+        # a copy of a commit arrives late
+        shop acks 0
+        billing/1 commits 1
+        b1 accepts billing/1 orders-0@1
+        b1 rebalances join
+        b1 generation 2 billing/1=orders-1 billing/2=orders-0
+        b1 refuses billing/1
+        = holds cluster protocol-kept
+        * b1 refuses billing/1 => b1 accepts billing/1 orders-0@1
+        = unfenced-commit cluster protocol-kept
+        * 2 billing/1=orders-1 billing/2=orders-0; b1 refuses billing/1 => 2; b1 accepts billing/1 orders-0@1
+        = holds cluster protocol-kept
+        * b1 refuses billing/1 => billing/1 tries-to-commit 1; b1 accepts billing/1 orders-0@1
+        = holds cluster protocol-kept
+        ",
+    );
+}
+
+#[test]
+fn an_offset_does_not_outlive_its_topic() {
+    judge_stories(
+        "
+        # the coordinator learns of a deletion
+        shop acks 0
+        b1 accepts billing/1 orders-0@1
+        c deletes orders
+        c applies 9
+        b1 applies 9
+        b1 forgets orders-0
+        billing/1 commits refunds-0@1
+        = holds cluster protocol-kept
+        * b1 forgets orders-0 =>
+        = wrong-committed-offset cluster protocol-kept 0@1
+        It does not know of the deletion yet, or its write may have failed.
+        * b1 applies 9; b1 forgets orders-0 => b1 applies 8
+        = holds cluster protocol-kept
+        * b1 forgets orders-0 => c shrinks O b1
+        = holds cluster protocol-kept
+        ",
+    );
+}
+
+#[test]
+fn a_member_that_has_a_partition_gets_its_records() {
+    judge_stories(
+        "
+        # the trial stands still
+        shop acks 0..1
+        billing/1 boots
+        billing/1 joins 1 orders-0
+        billing/1 starts 0 committed
+        billing/1 polls 0
+        wait 60000
+        still billing is behind
+        log 0..1
+        = wrong-records-polled cluster protocol-kept 0@1
+        * billing/1 starts 0 committed; billing/1 polls 0 =>
+        = no-owner cluster protocol-kept 0@0
+        * billing/1 polls 0 => billing/1 polls 0; billing/1 fails-on 0
+        = holds cluster protocol-kept
+
+        # a member is fenced, and its program polls on
+        shop acks 0
+        billing/1 boots
+        billing/1 joins 1 orders-0
+        billing/1 errs FencedInstanceIdException
+        log 0
+        = fenced billing lag-drains 0@0
+        ",
+    );
+}
+
+#[test]
+fn a_partition_that_a_member_keeps_has_its_position_and_its_offset() {
+    judge_stories(
+        "
+        # a member keeps its partition in a rebalance
+        c makes b1,b2,b3
+        b1 shows 2
+        shop acks 0..1
+        b1 generation 1 billing/1=orders-0
+        billing/1 joins 1 orders-0
+        billing/1 starts 0 committed
+        billing/1 polls 0..1
+        billing/1 joins 2 orders-0
+        log 0..1
+        = holds cluster protocol-kept
+        * log 0..1 => billing/1 starts 0 committed; log 0..1
+        = position-given-up cluster protocol-kept 0@2
+        * log 0..1 => b1 forgets orders-0; log 0..1
+        = wrong-committed-offset cluster protocol-kept 0@0
+        * log 0..1 => b1 generation 2; b1 forgets orders-0; log 0..1
+        = holds cluster protocol-kept
+        ",
+    );
+}
