@@ -3,11 +3,12 @@
 use indexmap::IndexMap;
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_plan::{
-    Action, End, Expectation, Guarantee, NodeRef, Plan, SeekTo, Span, Step, TopicPlan, Trigger,
+    Action, End, Expectation, Guarantee, NodeRef, Plan, SeekTo, Span, TopicPlan, Trigger,
 };
 use retrial_types::TopicPartition;
 
 use super::free_settings::{is_deleted, loses_records};
+use super::steps::at;
 
 /// The guarantees of a group that begins again at the start of its topics.
 const AFTER_A_REWIND: [Guarantee; 7] = [
@@ -75,10 +76,6 @@ fn delete_share_offsets(plan: &mut Plan, group: String, end: u64, deletion: Acti
         }
     }
     rewind(plan, group, FAULTS_FROM - 2_500, deletion);
-}
-
-fn at(millis: u64, action: Action) -> Step {
-    Step { id: None, trigger: Trigger::At(Span::from_millis(millis)), action, say: None }
 }
 
 /// Takes from a topic the settings that were added to the `chosen` ones, and returns the action that sets them.

@@ -283,6 +283,18 @@ fn add_topic(plan: &mut Plan, at: Span) -> Action {
     Action::CreateTopic { topic: NEW_TOPIC.into(), partitions: 2, replication_factor: Some(3) }
 }
 
+/// Lets a group of dynamic members also subscribe to a topic that appears only at this time.
+pub(super) fn await_topic(plan: &mut Plan, appears: Span) {
+    let group = &mut plan.groups[GROUP];
+    let is_static = group.config.contains_key("group.instance.id");
+    let waits = matches!(group.client, ClientLibrary::Java | ClientLibrary::Librdkafka);
+    if waits && group.pattern.is_none() && !is_static {
+        group.topics.push(NEW_TOPIC.into());
+        let create = add_topic(plan, appears);
+        plan.steps.extend(step("appears".into(), appears, Drawn::Once(create), Span::default()));
+    }
+}
+
 fn fault(group: &GroupPlan, partitions: u32) -> impl Strategy<Value = Drawn> + use<> {
     let member = node(group.members.clone());
     let coordinator = NodeRef::Coordinator(GROUP.into());

@@ -9,19 +9,25 @@ use std::ops::RangeInclusive;
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_plan::{Action, EventName, Link, Links, NodeRef, Plan, Span, Step, Trigger};
 
-use super::nemeses::named;
+use super::{actors::first_partition, nemeses::named};
 
 /// A pattern of faults.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Gust {
     /// A broker fails, and starts again soon.
     Failure,
+    /// A broker fails while it replaces segments by a compacted one.
+    FailureInCompaction,
     /// A broker shuts down in order, and starts again soon.
     Restart,
     /// A broker reaches no other broker, but its clients reach it. It may fail before the links are back.
     Lonely,
     /// The same, and it reaches no controller either, so that it is deposed without knowing it.
     Deposed,
+    /// A coordinator or a leader stays, and has no followers for so long that its writes fail. A client may stand still.
+    Starved,
+    /// A partition is on its way to other brokers, its old replicas shut down, and an operator cancels the move.
+    StrandedMove,
     /// The links between a broker and the others are slow.
     Lagging,
     /// A broker gets the metadata late, while another one shuts down.
@@ -34,6 +40,8 @@ pub(super) enum Gust {
     MarkerOfTheDead,
     /// The markers of a transaction arrive when their coordinator has sent them again.
     LateMarker,
+    /// The first batch of a transaction arrives when its producer has aborted that and begun the next one.
+    LateFirstBatch,
     /// A coordinator's answer to a leader is slow, and the producer or its next process aborts the transaction meanwhile.
     OvertakenVerification,
     /// Requests of a producer to a broker arrive just when a coordinator has decided on a transaction.
@@ -46,12 +54,18 @@ pub(super) enum Gust {
     SlowClient,
     /// Requests of a client to a broker arrive when the client has given them up.
     LateRequests,
+    /// A member's commit arrives when its group has rebalanced.
+    LateCommit,
+    /// A member's handler fails on a record.
+    HandlerFails,
     /// A broker's answers to a client are lost with their connection.
     LostAnswers,
     /// A client reaches no broker.
     ClientCutOff,
     /// A client stands still.
     ClientPause,
+    /// Two members of a pipeline stand still, each with offsets in its open transaction.
+    TwoPauses,
     /// A client crashes, and starts again.
     ClientCrash,
     /// A controller loses its power, and is back at once.
@@ -73,6 +87,7 @@ pub(super) const OF_BROKERS: &[Gust] = {
         Lonely,
         Lonely,
         Deposed,
+        Starved,
         Lagging,
         Uninformed,
         Outage,
@@ -170,6 +185,26 @@ impl Drawing<'_> {
                 self.maybe_at_event(&broker);
                 self.fail(&broker)
             }
+            Gust::FailureInCompaction => {
+                let broker = self.weak.clone().unwrap_or(broker);
+                self.at_event(EventName::Compacted, &broker);
+                self.step(Action::Note);
+                let later = one_of(&[0, 0, 1, 3], self.rng);
+                self.wait(later);
+                self.fail(&broker)
+            }
+            Gust::Starved => self.starve(&broker),
+            Gust::StrandedMove => self.stranded_move(),
+            Gust::LateCommit => self.late_commit(),
+            Gust::LateFirstBatch => {
+                let producer = one_of(&self.storm.clients, self.rng);
+                self.at_event(EventName::TransactionBegun, &producer);
+                let links = between(&named(&producer), &self.brokers, false);
+                let by = Span::from_millis(self.rng.random_range(500..=1_500));
+                self.step(Action::Delay { links, by, lasts: lasting(20) });
+                500
+            }
+            Gust::TwoPauses => self.two_pauses(),
             Gust::Restart => {
                 self.maybe_at_event(&broker);
                 self.away(Action::Stop { node: named(&broker) }, &broker)
@@ -210,6 +245,7 @@ impl Drawing<'_> {
             | Gust::LostAnswers
             | Gust::ClientCutOff
             | Gust::ClientPause
+            | Gust::HandlerFails
             | Gust::ClientCrash => self.of_client(gust, &broker),
             Gust::VoterFailure | Gust::LonelyController | Gust::VotersApart => self.of_voter(gust),
         }
@@ -231,12 +267,7 @@ impl Drawing<'_> {
         } else {
             brokers.remove(0);
         }
-        brokers.sort_by_cached_key(|_| self.rng.random::<u32>());
-        for broker in &brokers {
-            let later = self.rng.random_range(100..=900);
-            self.wait(later);
-            self.step(Action::Restart { node: named(broker) });
-        }
+        self.restart_all(brokers);
         3_000
     }
 
@@ -327,6 +358,83 @@ impl Drawing<'_> {
         500
     }
 
+    /// Followers that are cut off stay in the ISR of an idle partition. Those that shut down leave it at once.
+    fn starve(&mut self, broker: &str) -> u64 {
+        let client = one_of(&self.storm.clients, self.rng);
+        let lasts = self.rng.random_range(2_000..=3_500);
+        let mut stopped = Vec::new();
+        if self.rng.random_bool(0.5) {
+            self.cut(between(&named(broker), &self.brokers, true), lasts);
+        } else {
+            stopped.extend(self.brokers.iter().filter(|it| *it != broker).take(2).cloned());
+        }
+        for follower in &stopped {
+            self.step(Action::Stop { node: named(follower) });
+            self.wait(200);
+        }
+        if self.rng.random_bool(0.7) {
+            self.step(Action::Pause { node: named(&client), lasts: lasting(lasts) });
+        }
+        self.wait(lasts - 500);
+        self.step(Action::Note);
+        self.restart_all(stopped);
+        lasts + 500
+    }
+
+    /// The first three brokers have the partition. The last one is down, so that the move cannot end.
+    fn stranded_move(&mut self) -> u64 {
+        let mut away = vec![self.brokers[4].clone()];
+        let replicas = [&self.brokers[3..5], &[one_of(&self.brokers[..3], self.rng)]].concat();
+        self.step(Action::Stop { node: named(&away[0]) });
+        self.wait(300);
+        self.step(Action::Reassign { partition: first_partition(), replicas });
+        for old in self.brokers.clone().into_iter().take(3) {
+            if self.rng.random_bool(0.9) {
+                self.wait(600);
+                self.step(Action::Stop { node: named(&old) });
+                away.push(old);
+            }
+        }
+        self.wait(400);
+        self.step(Action::CancelReassignment { partition: first_partition() });
+        self.wait(500);
+        self.restart_all(away);
+        5_000
+    }
+
+    /// Starts the brokers in any order.
+    fn restart_all(&mut self, mut brokers: Vec<String>) {
+        brokers.sort_by_cached_key(|_| self.rng.random::<u32>());
+        for broker in &brokers {
+            let later = self.rng.random_range(100..=900);
+            self.wait(later);
+            self.step(Action::Restart { node: named(broker) });
+        }
+    }
+
+    fn late_commit(&mut self) -> u64 {
+        let member = one_of(&self.storm.clients, self.rng);
+        let other = named(&one_of(&self.storm.clients, self.rng));
+        self.at_event(EventName::Committing, &member);
+        let links = between(&named(&member), &self.brokers, false);
+        let by = Span::from_millis(self.rng.random_range(2_500..=5_000));
+        self.step(Action::Delay { links, by, lasts: lasting(5) });
+        self.wait(50);
+        self.step(Action::Deploy { node: other, config: Default::default() });
+        2_000
+    }
+
+    fn two_pauses(&mut self) -> u64 {
+        let mut members = self.storm.clients.clone();
+        members.sort_by_cached_key(|_| self.rng.random::<u32>());
+        for member in members.iter().take(2) {
+            self.at_event(EventName::OffsetsSent, member);
+            let lasts = lasting(self.rng.random_range(2_000..=4_000));
+            self.step(Action::Pause { node: named(member), lasts });
+        }
+        2_000
+    }
+
     fn of_client(&mut self, gust: Gust, broker: &str) -> u64 {
         let client = one_of(&self.storm.clients, self.rng);
         let lasts = self.rng.random_range(200..=4_000);
@@ -355,7 +463,8 @@ impl Drawing<'_> {
                 self.step(Action::Reset { links });
             }
             Gust::ClientCutOff => self.cut(Links::Of(named(&client)), lasts),
-            Gust::ClientPause => {
+            Gust::HandlerFails if is_member => self.step(Action::Throw { node: named(&client) }),
+            Gust::ClientPause | Gust::HandlerFails => {
                 self.step(Action::Pause { node: named(&client), lasts: lasting(lasts) });
             }
             _ => {

@@ -22,6 +22,7 @@ mod nemeses;
 mod pipelines;
 mod queues;
 mod replication;
+mod seekers;
 mod small_clusters;
 mod snapshots;
 mod steps;

@@ -112,3 +112,8 @@ pub(super) fn step(name: String, at: Span, drawn: Drawn, wait: Span) -> Vec<Step
     }
     steps
 }
+
+/// Returns a step at this time.
+pub(super) fn at(millis: u64, action: Action) -> Step {
+    Step { id: None, trigger: Trigger::At(Span::from_millis(millis)), action, say: None }
+}

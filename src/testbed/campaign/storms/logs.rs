@@ -1,0 +1,161 @@
+//! Draws the storms of replication, of producers, of cleanup and of the quorum.
+
+use proptest::{prelude::*, test_runner::TestRng};
+use retrial_plan::{Action, Controllers, EventName, Guarantee, NodeRef, Plan, SeekTo, Span};
+
+use super::parts::{
+    GUSTS_MS, LOAD_MS, LONGER_THAN_AN_ABSENCE, add_producer, add_readers, add_step, compact,
+    keep_records, orders, storm,
+};
+use crate::actors::{config, first_partition, topic_name};
+use crate::claims::{holds, keep_claims};
+use crate::gusts::{Gust, Storm, one_of};
+use crate::steps::link;
+
+pub(super) fn replication(plan: &mut Plan, rng: &mut TestRng) {
+    add_producer(plan, "shop", 120);
+    add_producer(plan, "web", 60);
+    keep_records(plan, rng);
+    plan.expectations.push(holds(Guarantee::PartitionOrder, &topic_name(0)));
+    let from = if rng.random_bool(0.5) { reassign(plan, rng) } else { GUSTS_MS.0 };
+    add_readers(plan, rng);
+    let storm = storm(plan, &[Gust::LostAnswers], &[EventName::Deduplicated]);
+    Storm { during: from..=GUSTS_MS.1, ..storm }.add_to(plan, rng);
+}
+
+/// Moves the partition about on five brokers. Returns the time from which on other gusts may come.
+fn reassign(plan: &mut Plan, rng: &mut TestRng) -> u64 {
+    plan.cluster.brokers = 5;
+    let mut from = GUSTS_MS.0;
+    if rng.random_bool(0.5) {
+        let gusts = vec![Gust::StrandedMove];
+        Storm { gusts, during: from..=from, ..storm(plan, &[], &[]) }.add_to(plan, rng);
+        from += 6_000;
+    }
+    for _ in 0..4 {
+        let first = rng.random_range(0..5);
+        let replicas = (first..first + 3).map(|it| format!("b{}", it % 5 + 1)).collect();
+        let at = rng.random_range(from..GUSTS_MS.1);
+        add_step(plan, at, Action::Reassign { partition: first_partition(), replicas });
+        if rng.random_bool(0.3) {
+            let cancel = Action::CancelReassignment { partition: first_partition() };
+            add_step(plan, at + rng.random_range(10..=600), cancel);
+        }
+    }
+    from
+}
+
+pub(super) fn producers(plan: &mut Plan, rng: &mut TestRng) {
+    for name in ["shop", "web"] {
+        let producer = add_producer(plan, name, 100);
+        let expires = one_of(&["1100", "2000"], rng);
+        producer.config.extend(config(&[
+            ("delivery.timeout.ms", expires),
+            ("linger.ms", "0"),
+            ("max.in.flight.requests.per.connection", one_of(&["1", "5", "5"], rng)),
+        ]));
+        // It goes on after the storm.
+        producer.records = 165;
+    }
+    keep_records(plan, rng);
+    // After an expired batch a producer sends the next ones again in a new epoch, and no leader knows their late copies then.
+    let has_late_packets = rng.random_bool(0.5);
+    keep_claims(plan, |it| !(has_late_packets && it == Guarantee::NoDuplicateAppend));
+    let gusts = [Gust::LostAnswers, Gust::LateRequests, Gust::ClientCutOff].repeat(2);
+    Storm { has_late_packets, ..storm(plan, &gusts, &[EventName::Deduplicated]) }.add_to(plan, rng);
+}
+
+/// The way in which a topic loses records.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cleanup {
+    Compaction,
+    /// Compaction also removes tombstones.
+    Tombstones,
+    Retention,
+    DeleteRecords,
+    /// The topic is deleted and made again.
+    Again,
+}
+
+pub(super) fn cleanup(plan: &mut Plan, rng: &mut TestRng) {
+    use {Cleanup::*, Guarantee::*};
+    // It sends until the load ends, so that some records are left.
+    add_producer(plan, "shop", 150).records = 200;
+    keep_records(plan, rng);
+    add_readers(plan, rng);
+    let kind = one_of(&[Compaction, Tombstones, Retention, DeleteRecords, Again], rng);
+    match kind {
+        Compaction | Tombstones => {
+            add_producer(plan, "eraser", 20).tombstones = true;
+            compact(plan, if kind == Tombstones { LONGER_THAN_AN_ABSENCE } else { "600000" }, rng);
+        }
+        Retention => {
+            let limits =
+                [("retention.ms", "600"), ("retention.ms", "3000"), ("retention.bytes", "1000")];
+            orders(plan).extend(config(&[one_of(&limits, rng), ("segment.bytes", "700")]));
+            // No record may be left. To delete one too early is a mistake in any case.
+            keep_claims(plan, |it| !matches!(it, AckedRecordsSurvive | CommittedReadsStable));
+        }
+        DeleteRecords => delete_records(plan, rng),
+        Again => make_again(plan, rng),
+    }
+    // The others delete records that a group has not read.
+    if kind != Compaction {
+        keep_claims(plan, |it| !matches!(it, ProcessedAtLeastOnce | NoDuplicateAppend));
+    }
+    let gusts = match kind {
+        Compaction | Tombstones => &[Gust::FailureInCompaction; 4][..],
+        _ => &[],
+    };
+    storm(plan, gusts, &[EventName::Compacted, EventName::Synced]).add_to(plan, rng);
+}
+
+fn delete_records(plan: &mut Plan, rng: &mut TestRng) {
+    let deletes_all = rng.random_bool(0.4);
+    for _ in 0..3 {
+        let at = rng.random_range(3_000..GUSTS_MS.1);
+        let before = match deletes_all {
+            true => SeekTo::End,
+            false => SeekTo::Offset(rng.random_range(1..at / 150) as i64),
+        };
+        add_step(plan, at, Action::DeleteRecords { partition: first_partition(), before });
+    }
+}
+
+/// Deletes the topic and makes it again, while one broker is down or hears nothing from the controller.
+fn make_again(plan: &mut Plan, rng: &mut TestRng) {
+    let at = rng.random_range(700..LOAD_MS / 2);
+    let node = NodeRef::Name(format!("b{}", rng.random_range(1..=3)));
+    if rng.random_bool(0.5) {
+        add_step(plan, at - 50, Action::Stop { node: node.clone() });
+        add_step(plan, at + 1_500, Action::Restart { node });
+    } else {
+        let links = link(node, NodeRef::Controller, 0);
+        add_step(plan, at - 50, Action::Hold { links, lasts: Some(Span::from_millis(400)) });
+    }
+    let topic = topic_name(0);
+    add_step(plan, at, Action::DeleteTopic { topic: topic.clone() });
+    let create = Action::CreateTopic { topic, partitions: 1, replication_factor: Some(3) };
+    add_step(plan, at + 150, create.clone());
+    // The controller refuses it while brokers are away, so the operator tries again after the storm.
+    add_step(plan, LOAD_MS - 100, create);
+    plan.cluster.config.extend(config(&[("auto.create.topics.enable", "false")]));
+}
+
+pub(super) fn quorum(plan: &mut Plan, rng: &mut TestRng) {
+    plan.cluster.controllers = Controllers::Apart(one_of(&[3, 3, 5], rng));
+    plan.cluster.config.extend(config(&[
+        ("controller.quorum.fetch.timeout.ms", "400"),
+        ("controller.quorum.election.timeout.ms", "150"),
+        ("controller.quorum.election.backoff.max.ms", "50"),
+        ("controller.quorum.request.timeout.ms", "400"),
+        ("metadata.max.idle.interval.ms", "60"),
+    ]));
+    plan.network.latency.max = Span::from_millis(one_of(&[4, 30, 60], rng));
+    add_producer(plan, "shop", 50);
+    keep_records(plan, rng);
+    use Gust::*;
+    let gusts = [VoterFailure, VoterFailure, LonelyController, LonelyController, VotersApart];
+    let gusts = [&gusts.repeat(2)[..], &[Restart, Lonely]].concat();
+    Storm { gusts, during: 1_000..=10_000, ..storm(plan, &[], &[]) }.add_to(plan, rng);
+}
