@@ -38,11 +38,18 @@ impl ResetStrategy {
     }
 }
 
+/// The partitions that need their committed offsets, in one assignment.
+#[derive(PartialEq, Eq)]
+struct Question {
+    partitions: Vec<TopicPartition>,
+    assignment: u64,
+}
+
 /// Finds the positions of newly assigned partitions.
 #[derive(Default)]
 pub(crate) struct Positions {
-    /// The request for the committed offsets of these partitions.
-    asked: Option<(oneshot::Receiver<KnownPositions>, Vec<TopicPartition>)>,
+    /// The request for committed offsets that is on the way.
+    asked: Option<(oneshot::Receiver<KnownPositions>, Question)>,
     retry_at: Instant,
     failures: u32,
     /// The error of a reset or validation, which the next poll returns.
@@ -97,11 +104,13 @@ impl Positions {
         cx: &mut Context,
         coordinator: &mut Coordinator,
     ) -> Result<bool> {
-        let wanted = cx.subscription.initializing();
-        if wanted.is_empty() {
+        let partitions = cx.subscription.initializing();
+        if partitions.is_empty() {
             return Ok(true);
         }
-        // A response for another assignment is dropped.
+        let wanted = Question { partitions, assignment: cx.subscription.assignments() };
+        // A response for another assignment is dropped, also if that had the same partitions: another member may have
+        // committed in between (`PendingCommittedOffsetRequest.sameRequest`).
         if let Some((mut response, asked)) = self.asked.take()
             && asked == wanted
         {
@@ -124,7 +133,7 @@ impl Positions {
             }
         }
         if self.retry_at <= cx.now
-            && let Some(response) = ask_committed(cx, coordinator, &wanted)?
+            && let Some(response) = ask_committed(cx, coordinator, &wanted.partitions)?
         {
             self.asked = Some((response, wanted));
         }

@@ -95,6 +95,7 @@ pub(crate) struct Subscription {
     /// Topics of all members of the group, if this one is the leader.
     group_topics: SortedSet<TopicName>,
     assigned: SortedMap<TopicPartition, Assigned>,
+    assignments: u64,
     /// Offsets that were stored after their partitions were revoked. Only librdkafka before 1.9 keeps them.
     stored_late: PositionsByPartition,
 }
@@ -167,8 +168,14 @@ impl Subscription {
         Ok(())
     }
 
+    /// Returns how often the partitions were replaced (`assignmentId`).
+    pub(crate) fn assignments(&self) -> u64 {
+        self.assignments
+    }
+
     /// Replaces the assigned partitions.
     pub(crate) fn set_assignment(&mut self, partitions: impl IntoIterator<Item = TopicPartition>) {
+        self.assignments += 1;
         let mut old = std::mem::take(&mut self.assigned);
         for partition in partitions {
             let state = old.remove(&partition).unwrap_or_else(Assigned::new);
