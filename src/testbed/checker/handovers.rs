@@ -42,6 +42,8 @@ pub(super) fn without_revocation(index: &Index<'_>, group: &str) -> Vec<Violatio
                     late.insert(node, (generation, violation));
                 }
             }
+            // It was no member of that generation, and may get the same number again.
+            Some(ClientEvent::LeftGroup { .. }) => _ = late.remove(node),
             Some(ClientEvent::Joined { generation, .. }) => {
                 let own = late.remove(node).filter(|(of, _)| of == generation);
                 violations.extend(own.map(|(_, violation)| violation));

@@ -103,7 +103,9 @@ impl<'a> Partition<'a> {
     /// Checks that the first record that a replica is about to truncate is not the committed one.
     pub(super) fn keeps_committed(&mut self, cut: &Truncation<'_>) -> Option<Seen> {
         self.examine(Invariant::FollowersKeepCommitted);
-        let own = self.replicas.get(&**cut.node)?.log.at(cut.to)?;
+        let replica = self.replicas.get(&**cut.node)?;
+        let is_known = replica.unsure_from.is_none_or(|from| cut.to != from);
+        let own = replica.log.at(cut.to).filter(|_| is_known)?;
         let shown = self.committed.at(cut.to).filter(|shown| shown.batch == own.batch)?;
         // A deposed leader may go on with its followers after an unclean election, and what it shows then is lost.
         let mut later = self.elections.iter().filter(|(epoch, _)| **epoch > shown.epoch);

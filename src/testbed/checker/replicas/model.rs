@@ -2,7 +2,7 @@
 
 use retrial_history::{
     BatchAt, BrokerEvent, ClusterEvent, Event, EventId, EventKind, FaultKind, History, LogChange,
-    MachineEvent, NodeName, PartitionChange, Phase, ReplicaChange, Setup, TrialEvent,
+    Loss as Stop, MachineEvent, NodeName, PartitionChange, Phase, ReplicaChange, Setup, TrialEvent,
 };
 use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
@@ -135,7 +135,10 @@ impl<'a> ReplicaModel<'a> {
             machine.stop = Some((event.id, *loss));
             machine.is_up = false;
             for partition in self.partitions_mut() {
+                let is_unsure = partition.is_metadata() && *loss == Stop::Power;
                 if let Some(replica) = partition.replicas.get_mut(&*event.node) {
+                    let unsynced = is_unsure.then_some(replica.synced);
+                    replica.unsure_from = replica.unsure_from.into_iter().chain(unsynced).min();
                     replica.leads = None;
                     replica.confirmed = None;
                 }
@@ -428,6 +431,7 @@ impl<'a> Partition<'a> {
     fn cut(&mut self, cut: Truncation<'a>) {
         let replica = self.replica(cut.node);
         replica.log.truncate(cut.to);
+        replica.unsure_from.take_if(|from| cut.to <= *from);
         replica.synced = replica.synced.min(cut.to);
         replica.compared = replica.compared.min(cut.to);
         replica.high_watermark = replica.high_watermark.min(cut.to);

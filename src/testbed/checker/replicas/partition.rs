@@ -14,6 +14,8 @@ pub(crate) struct Replica<'a> {
     pub(super) log: ReplicaLog,
     /// The log is durable before this offset.
     pub(super) synced: Offset,
+    /// A power loss may have brought truncated records back from here on. Only a voter's recovery does not show that.
+    pub(super) unsure_from: Option<Offset>,
     /// The truncation or the append under the present leader that it has to sync next.
     pub(super) owes_sync: Option<&'a Event>,
     pub(super) high_watermark: Offset,
