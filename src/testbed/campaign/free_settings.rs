@@ -78,7 +78,8 @@ pub(super) const SECTIONS: &[Section] = &[
         side: Side::Broker,
         fits: |plan, _| has_true_clocks(plan),
         rows: &[
-            "offsets.retention.minutes=2 offsets.retention.check.interval.ms=1000",
+            // A member may wait for five minutes for a coordinator that has lost its power.
+            "offsets.retention.minutes=6 offsets.retention.check.interval.ms=1000",
             "log.message.timestamp.after.max.ms=0",
             "log.message.timestamp.before.max.ms=600000",
         ],

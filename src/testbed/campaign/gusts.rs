@@ -349,7 +349,7 @@ impl Drawing<'_> {
         let slow = named(&one_of(&self.storm.clients, self.rng));
         let node = named(&one_of(&self.storm.clients, self.rng));
         self.step(Action::Note);
-        self.next_event(EventName::Rebalancing, None);
+        self.next_event(EventName::RebalanceStarted, None);
         self.step(Action::Hold { links: Links::Of(slow), lasts: lasting(1_500) });
         self.wait(30);
         self.step(Action::Crash { node: node.clone() });

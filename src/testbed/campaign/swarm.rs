@@ -26,6 +26,7 @@ pub(super) fn varied(plans: impl Strategy<Value = Plan> + 'static) -> BoxedStrat
         let chance = one_of(&CHANCES, &mut rng);
         let topics = plan.topics.clone();
         add_settings(&mut plan, chance, &mut rng);
+        shorten_waits(&mut plan);
         add_racks(&mut plan);
         if chance > 0.0 {
             // Kafka's default leaves a gap if a producer's first batch is refused, which is likely now (entry 28).
@@ -131,6 +132,18 @@ fn check(plan: &Plan, side: Side, name: &str) -> Result<(), Vec<ConfigError>> {
 
 fn read(side: Side, config: &ConfigMap) -> Result<Settings, Vec<ConfigError>> {
     Settings::from_pairs(side, config.iter().map(|(name, value)| (name.as_str(), value.as_str())))
+}
+
+/// A consumer that gets one batch with each fetch may wait for each, which would take longer than a trial may.
+fn shorten_waits(plan: &mut Plan) {
+    for group in plan.groups.values_mut() {
+        let config = &mut group.config;
+        if config.get("max.partition.fetch.bytes").is_some_and(|it| it == "1")
+            && config.get("fetch.max.wait.ms").is_some_and(|it| it == "2000")
+        {
+            config.insert("fetch.max.wait.ms".into(), "200".into());
+        }
+    }
 }
 
 /// Gives each broker and each member a rack, if consumers may read from followers.
