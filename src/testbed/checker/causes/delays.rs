@@ -52,6 +52,8 @@ pub(crate) struct Delays<'a> {
     retries: Retries<'a>,
     pause: Option<Pause>,
     leaders: SortedMap<&'a TopicPartition, Leader<'a>>,
+    /// The leader before that one, and the event at which its successor began.
+    deposed: SortedMap<&'a TopicPartition, (Leader<'a>, EventId)>,
     /// The last leader that the controller chose for each partition.
     chosen: SortedMap<&'a TopicPartition, &'a NodeName>,
     /// The failure of each broker's disk, until the broker leads or appends again.
@@ -85,7 +87,8 @@ impl<'a> Delays<'a> {
                     is_reached: false,
                     is_paused: false,
                 };
-                self.leaders.insert(partition, leader);
+                let before = self.leaders.insert(partition, leader);
+                self.deposed.extend(before.map(|before| (partition, (before, event.id))));
             }
             EventKind::Log { partition, change: Appended { base_offset, records, .. } } => {
                 self.failed_disks.remove(&event.node);
@@ -174,9 +177,14 @@ impl<'a> Delays<'a> {
     pub(crate) fn missing_copy(
         &self,
         partition: &TopicPartition,
+        sent: EventId,
         is_linked: bool,
     ) -> Option<Evidence> {
-        let leader = self.leaders.get(partition)?;
+        // A record that was sent only once has waited at the leader of that time, whose answer may come after the next has begun.
+        let is_once = self.retries.last.get(partition).is_none_or(|retry| retry.event < sent);
+        let deposed = self.deposed.get(partition).filter(|(_, next)| is_once && sent < *next);
+        let waiting = deposed.map(|(leader, _)| leader).filter(|it| it.waits_since.is_some());
+        let leader = waiting.or(self.leaders.get(partition))?;
         if !leader.is_reached && (!is_linked || leader.is_paused) {
             return None;
         }

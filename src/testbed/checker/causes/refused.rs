@@ -125,8 +125,9 @@ impl GivenUp<'_, '_> {
             return Some((Cause::DiskFailed, shown(index, failed)));
         }
         let is_linked = cut_off(index, &self.event.node, self.sent, self.event.id).is_none();
-        let copy =
-            self.partition().and_then(|partition| self.delays.missing_copy(partition, is_linked));
+        let copy = self
+            .partition()
+            .and_then(|partition| self.delays.missing_copy(partition, self.sent, is_linked));
         if let Some(copy) = copy {
             return Some((Cause::NotReplicated, copy));
         }

@@ -107,6 +107,8 @@ const REFUSED: &str = "
     - shop#0 was sent
     - b1 waited for a replica in the ISR from here on
     - shop gave up with TimeoutException
+    * b1 writes 0 0 => b1 writes 0 0; b2 leads 1@0
+    = not-replicated shop writes-accepted
     * b1 writes 0 0 => b1 writes 0 0; b1 pauses
     = no-leader shop writes-accepted
     * b1 writes 0 0 => b1 writes 0 0; shop suffers sever b1 -> shop
