@@ -391,6 +391,13 @@ fn a_thread_that_waits_for_a_file_lets_others_run() {
 }
 
 #[test]
+fn a_thread_that_reads_the_clock_in_a_loop_lets_others_run() {
+    let script = "import threading, time\ndone = []\nthreading.Timer(0.02, done.append, [1]).start()\n\
+                  while not done: time.monotonic()\nprint('done')";
+    assert_eq!(run_python(1, script).printed, "done\n");
+}
+
+#[test]
 fn a_file_keeps_its_number_under_other_names() {
     let script = "
 import os

@@ -3,6 +3,10 @@
 //! They read the page before their own: nanoseconds of the monotonic clock, what the wall clock has more, and how much
 //! one reading takes. Each reading moves the clock by that, so that a loop which waits for a time comes to an end.
 
+/// After so many readings in a row `clock_gettime` makes the system call, so that other threads get a turn. A thread of Java
+/// whose timed wait has just been signalled reads the clock in a loop until the other thread has gone on (`awaitNanos`).
+pub(crate) const MOST_READINGS: u64 = 100_000;
+
 /// The state of a program's clocks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ClockPage {
@@ -24,6 +28,9 @@ core::arch::global_asm!(
     // int clock_gettime(clockid_t clock, struct timespec *time)
     "retrial_clock_gettime:",
     "    lea r8, [rip + retrial_clock_begin - 4096]",
+    "    mov rax, [r8]",
+    "    cmp rax, [r8 + 24]",
+    "    ja 3f",
     "    cmp edi, 11",
     "    ja 3f",
     "    mov eax, 1",
@@ -119,6 +126,10 @@ core::arch::global_asm!(
     "retrial_clock_gettime:",
     "    adr x8, retrial_clock_begin",
     "    sub x8, x8, #4096",
+    "    ldr x11, [x8, #24]",
+    "    ldr x12, [x8]",
+    "    cmp x12, x11",
+    "    b.hi 3f",
     "    cmp w0, #11",
     "    b.hi 3f",
     "    mov w9, #1",

@@ -22,6 +22,8 @@ pub(crate) enum Number {
     Monotonic,
     WallAhead,
     Step,
+    /// From this time on `clock_gettime` makes the system call.
+    ReadsUntil,
     FreeCalls,
     Process,
     ForeignBefore,

@@ -316,6 +316,7 @@ impl Supervisor {
         self.pages.set(Number::Monotonic, clock.monotonic);
         self.pages.set(Number::WallAhead, clock.wall_ahead);
         self.pages.set(Number::Step, clock.step);
+        self.pages.set(Number::ReadsUntil, clock.monotonic + clock::MOST_READINGS * clock.step);
     }
 
     /// Says which files the shortcut may look at. Comes before [`Self::shorten`].
