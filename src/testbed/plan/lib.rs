@@ -6,6 +6,7 @@
 
 mod action;
 mod actor;
+mod apache;
 mod chaos;
 mod clients;
 mod cluster;
@@ -29,6 +30,7 @@ pub use actor::{
     OnError, OnSendError, ProducerApp, ProducerExit, ProducerPlan, ReaderPlan, SeekTo, Start,
     TextTemplate,
 };
+pub use apache::{Obstacle, Part};
 pub use chaos::{ChaosFault, ChaosPlan};
 pub use cluster::{ClusterPlan, Controllers, TopicPlan};
 pub use duration::{Span, SpanRange, SpanShape};

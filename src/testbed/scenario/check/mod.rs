@@ -1,5 +1,6 @@
 //! Checks a plan before the run for values that cannot be or that Kafka would refuse.
 
+mod apache;
 mod behaviour;
 mod clients;
 mod cluster;

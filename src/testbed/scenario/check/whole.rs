@@ -58,6 +58,9 @@ pub(crate) fn plan(
         self::chaos(chaos, references, top.inner("chaos"), found);
     }
     Expectations { references }.all(&plan.expectations, top.list("expect").collect(), found);
+    if plan.run.apache_kafka.is_some() {
+        super::apache::obstacles(plan, given, top, found);
+    }
 }
 
 /// Reports a limit at which the trial would be over too early.

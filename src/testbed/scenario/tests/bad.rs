@@ -370,3 +370,20 @@ fn every_error_a_client_can_report_has_a_meaning() {
 fn a_good_file_has_no_problem_in_any_of_its_parts() {
     load(GOOD).unwrap_or_else(|problems| panic!("{problems}"));
 }
+
+#[test]
+fn a_step_at_an_event_that_apache_kafka_does_not_show_is_refused_there() {
+    let on_kafka = ["run.apache-kafka=4.4.0".to_owned()];
+    let removed = SMALL.replace("\"acked\"\nof = \"shop\"", "\"member-removed\"\nof = \"billing\"");
+    assert!(load(&removed).is_ok());
+    let told = Scenario::load("x", "x", &removed, &on_kafka).unwrap_err().to_string();
+    assert!(
+        told.contains("step 1 can never fire: Apache Kafka neither writes nor sends"),
+        "{told}"
+    );
+    assert!(told.contains("when = \"member-removed\""), "{told}");
+    // The log has the members of the new protocol.
+    let new =
+        removed.replace("enable.auto.commit", "group.protocol = \"consumer\"\nenable.auto.commit");
+    Scenario::load("x", "x", &new, &on_kafka).unwrap_or_else(|problems| panic!("{problems}"));
+}

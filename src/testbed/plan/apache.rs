@@ -1,0 +1,106 @@
+//! The few things that a plan cannot ask of Apache Kafka's own brokers.
+
+use std::fmt;
+
+use retrial_behaviour::Behaviour;
+use retrial_config::SMALLEST_SEGMENT;
+
+use crate::{EventName, GroupPlan, Plan, Start, Trigger};
+
+/// The sizes of segments that Kafka 4 bounds, with their least values (KIP-1030). Those of other topics have a way around it.
+const SEGMENTS: [(&str, i64); 4] = [
+    ("metadata.log.segment.bytes", 8 << 20),
+    ("offsets.topic.segment.bytes", SMALLEST_SEGMENT),
+    ("transaction.state.log.segment.bytes", SMALLEST_SEGMENT),
+    ("share.coordinator.state.topic.segment.bytes", SMALLEST_SEGMENT),
+];
+
+/// A part of a plan that cannot run on Apache Kafka.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Obstacle {
+    /// The part.
+    pub part: Part,
+    /// The reason, which does not name the part.
+    pub why: String,
+}
+
+/// The place of an obstacle.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Part {
+    /// The trigger of the step with this index.
+    Step(usize),
+    /// The `start` of a client: the name of its table, and its own.
+    Start(&'static str, String),
+    /// A setting of the brokers.
+    Setting(&'static str),
+}
+
+impl fmt::Display for Obstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.part {
+            Part::Step(index) => write!(f, "step {} can never fire: {}", index + 1, self.why),
+            Part::Start(_, name) => write!(f, "{name} can never start: {}", self.why),
+            Part::Setting(_) => f.write_str(&self.why),
+        }
+    }
+}
+
+impl Plan {
+    /// True if `[behaviour]` switches the brokers, which a release cannot do. Simulated clients follow their switches with any
+    /// broker, and `transaction-version` is a feature of Kafka.
+    pub fn has_past_brokers(&self) -> bool {
+        let Behaviour { producer, consumer, transactions, .. } = self.behaviour;
+        let mut present = Behaviour { producer, consumer, ..Behaviour::default() };
+        present.transactions.transaction_version = transactions.transaction_version;
+        self.behaviour != present
+    }
+
+    /// Returns all that keeps the plan from running on Apache Kafka.
+    pub fn obstacles(&self) -> Vec<Obstacle> {
+        let mut all = Vec::new();
+        for (name, least) in SEGMENTS {
+            let bytes = self.cluster.config.get(name).and_then(|bytes| bytes.parse::<i64>().ok());
+            if bytes.is_some_and(|bytes| bytes < least) {
+                let why = format!("Apache Kafka takes no `{name}` below {least}");
+                all.push(Obstacle { part: Part::Setting(name), why });
+            }
+        }
+        let producers = self.producers.iter().map(|(name, it)| ("producers", name, &it.start));
+        let groups = self.groups.iter().map(|(name, it)| ("groups", name, &it.start));
+        let readers = self.readers.iter().map(|(name, it)| ("readers", name, &it.start));
+        for (table, name, start) in producers.chain(groups).chain(readers) {
+            let Start::When { event, of, .. } = start else { continue };
+            let why = self.why_unseen(*event, Some(of));
+            all.extend(why.map(|why| Obstacle { part: Part::Start(table, name.clone()), why }));
+        }
+        for (index, step) in self.steps.iter().enumerate() {
+            let Trigger::When { event, of, .. } = &step.trigger else { continue };
+            let why = self.why_unseen(*event, of.as_deref());
+            all.extend(why.map(|why| Obstacle { part: Part::Step(index), why }));
+        }
+        all
+    }
+
+    /// Returns why Apache Kafka does not show the moment of an event. This is the list of such events: it shows all others in
+    /// what it writes, syncs or sends.
+    fn why_unseen(&self, event: EventName, of: Option<&str>) -> Option<String> {
+        use EventName::*;
+        let named = of.and_then(|of| self.groups.get(of));
+        let mut groups =
+            named.map_or_else(|| self.groups.values().collect(), |it| vec![it]).into_iter();
+        let which = match event {
+            MetadataApplied => "",
+            MemberAdded | MemberRemoved | RebalanceStarted if groups.any(may_be_classic) => {
+                " of a group with the classic protocol"
+            }
+            _ => return None,
+        };
+        Some(format!("Apache Kafka neither writes nor sends anything at `{event}`{which}"))
+    }
+}
+
+fn may_be_classic(group: &GroupPlan) -> bool {
+    let mut settings = group.members.iter().map(|member| group.settings_of(member));
+    group.share.is_none()
+        && !settings.all(|it| it.get("group.protocol").is_some_and(|it| it == "consumer"))
+}
