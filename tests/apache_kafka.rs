@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use retrial::testbed::{
-    checker::Trial,
+    checker::{Trial, TrialEnd},
     report::{Tally, difference},
     scenario::Scenario,
     trial::{Release, run_trial},
@@ -14,7 +14,7 @@ use crate::clients::environment::or_skip;
 const RELEASE: &str = "4.4.0";
 
 /// Files of `scenarios/lessons`, each with what it needs of Kafka. They run without their variants.
-const LESSONS: [&str; 4] = [
+const LESSONS: [&str; 5] = [
     // Groups, and the order of partitions.
     "04-order-holds-in-a-partition",
     // Retention, offsets that are out of range, and a program that stops and starts.
@@ -23,6 +23,8 @@ const LESSONS: [&str; 4] = [
     "20-acks-1-leader-loss",
     // Power that is lost before a sync.
     "26-power-cut",
+    // The locks of a share group.
+    "31-a-queue",
 ];
 
 fn run(lesson: &str) -> Trial {
@@ -55,4 +57,55 @@ fn apache_kafka_repeats_itself() {
         return;
     }
     assert_eq!(difference(&run(LESSONS[0]), &run(LESSONS[0])), None);
+}
+
+/// Events that are read from messages and syncs. The step of each has to fire.
+const EVENTS: [&str; 10] = [
+    "ready",
+    "voted",
+    "metadata-appended",
+    "follows",
+    "synced",
+    "append-rejected",
+    "log-start-moved",
+    "member-added",
+    "rebalance-started",
+    "member-removed",
+];
+
+const WITH_THESE_EVENTS: &str = r#"
+scenario = 1
+title = "events"
+run = { end = "4s", heal = false, apache-kafka = "4.4.0" }
+cluster = { brokers = 3, controllers = 3 }
+topics.orders = { partitions = 1, replication-factor = 2, config.flush.messages = 1 }
+topics.notes = { partitions = 1, config.max.message.bytes = 70 }
+producers.shop = { topic = "orders", records = 5 }
+producers.long = { topic = "notes", records = 1, value = "this is more than the topic takes" }
+groups.billing = { topics = ["orders"], config.group.protocol = "consumer" }
+[[step]]
+when = "done"
+of = "shop"
+do = "delete-records"
+partition = "orders-0"
+before = 2
+[[step]]
+when = "joined"
+do = "stop"
+node = "billing"
+"#;
+
+#[test]
+fn steps_fire_at_the_events_that_apache_kafka_shows() {
+    let release = Release::prepare(RELEASE, &|what| eprintln!("{what}"));
+    if or_skip("Apache Kafka", release.map(|release| release.formatted())).is_none() {
+        return;
+    }
+    let steps = EVENTS.map(|event| format!("[[step]]\nwhen = '{event}'\ndo = 'note'\n"));
+    let scenario =
+        Scenario::load("events", "events", &(WITH_THESE_EVENTS.to_owned() + &steps.concat()), &[]);
+    let trial =
+        run_trial(&scenario.unwrap_or_else(|problems| panic!("\n{problems}")).plan, None, 1);
+    assert!(trial.unfired.is_empty(), "{:?}", trial.unfired);
+    assert_eq!(trial.end, TrialEnd::Finished);
 }

@@ -8,6 +8,7 @@ pub mod consumer;
 pub(crate) mod share;
 
 use consumer::ConsumerRecord;
+pub use share::share_member;
 
 use crate::fields::{Reader, Schema, Writer};
 use crate::prelude::*;

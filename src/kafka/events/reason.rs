@@ -80,6 +80,8 @@ pub enum RemovalReason {
     /// The member did not ask for its assignment in time.
     SyncTimeout,
     GroupFull,
+    /// The log of Apache Kafka has the removal, and no reason.
+    Unknown,
 }
 
 impl fmt::Display for RemovalReason {
@@ -91,6 +93,7 @@ impl fmt::Display for RemovalReason {
             RemovalReason::RebalanceTimeout => "it did not rejoin within the rebalance timeout",
             RemovalReason::SyncTimeout => "it did not sync within the rebalance timeout",
             RemovalReason::GroupFull => "the group is larger than group.max.size",
+            RemovalReason::Unknown => "the reason is unknown",
         })
     }
 }

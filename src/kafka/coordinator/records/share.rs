@@ -105,6 +105,18 @@ impl ShareRecord {
     }
 }
 
+/// Returns the member of a share group that a record is about, with its host. Without a host the record removes the member.
+pub fn share_member(
+    key: Bytes,
+    value: Option<Bytes>,
+) -> Option<(GroupId, MemberId, Option<StrBytes>)> {
+    let (group, ShareRecord::Member(member, details)) = ShareRecord::decode(key, value).ok()??
+    else {
+        return None;
+    };
+    Some((group, member, details.map(|details| details.client_host)))
+}
+
 fn encode_epoch(epoch: GroupEpoch) -> Bytes {
     let mut out = Writer::value(&VALUE, 0);
     out.bytes.put_i32(epoch.epoch);

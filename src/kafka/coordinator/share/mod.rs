@@ -19,4 +19,4 @@ pub(crate) mod tests;
 pub use acquire::{LogBatch, Wish};
 pub use coordinator::{Pruning, ShareCoordinator, StateOperation, StateResult};
 pub use partition::{Acknowledgement, Holder, SharePartition, WriteToken};
-pub use state::{ShareKey, ShareState, StateBatch};
+pub use state::{ACKNOWLEDGED, AVAILABLE, ShareKey, ShareState, StateBatch};

@@ -39,6 +39,17 @@ pub struct Acknowledgement {
     pub types: Vec<i8>,
 }
 
+impl Acknowledgement {
+    /// Returns how the member ends its delivery of this offset, if it does.
+    pub fn of(&self, offset: i64) -> Option<Settlement> {
+        if !(self.first..=self.last).contains(&offset) {
+            return None;
+        }
+        let index = if self.types.len() == 1 { 0 } else { (offset - self.first) as usize };
+        *TYPES.get(usize::try_from(*self.types.get(index)?).ok()?)?
+    }
+}
+
 /// Identifies a change until [`SharePartition::handle_written`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct WriteToken(u64);

@@ -2,9 +2,10 @@
 
 use crate::prelude::*;
 
-/// `RecordState`, as far as it is stored.
-pub(super) const AVAILABLE: i8 = 0;
-pub(super) const ACKNOWLEDGED: i8 = 2;
+/// The stored `RecordState` of a record that may be delivered again.
+pub const AVAILABLE: i8 = 0;
+/// That of a record which a member has accepted.
+pub const ACKNOWLEDGED: i8 = 2;
 pub(super) const ARCHIVED: i8 = 4;
 
 /// Names a share partition.

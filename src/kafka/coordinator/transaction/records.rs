@@ -77,10 +77,14 @@ pub(super) fn decode(
     Ok(Some((id, value.map(decode_value).transpose()?)))
 }
 
-/// Returns the outcome of a transaction, if this record is the one that decides it.
-pub fn decided(key: Bytes, value: Bytes) -> Option<(TransactionalId, TransactionResult)> {
+/// Returns the producer and the outcome of a transaction, if this record is the one that decides it.
+pub fn decided(
+    key: Bytes,
+    value: Bytes,
+) -> Option<(TransactionalId, ProducerId, TransactionResult)> {
     let (id, metadata) = decode(key, Some(value)).ok()??;
-    Some((id, metadata?.state.prepared()?))
+    let metadata = metadata?;
+    Some((id, metadata.producer.id, metadata.state.prepared()?))
 }
 
 fn decode_value(bytes: Bytes) -> Result<TransactionMetadata, RecordError> {

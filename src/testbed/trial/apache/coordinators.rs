@@ -1,22 +1,22 @@
 //! Tells what coordinators have decided, from the records that they write into their internal topics.
 //!
-//! A log has the result, and not all of the way there: when a new member joined, and why one was removed, is not known.
+//! A log has the result, and not all of the way there: why a member was removed is not known, and in a classic group
+//! neither when members came and went.
 
 use std::{net::IpAddr, sync::Arc};
 
 use retrial_coordinator::{
     group::{assigned_partitions, consumer::LoggedGroups},
-    records::{GroupRecord, GroupValue, consumer::ConsumerRecord},
+    records::{GroupRecord, GroupValue, consumer::ConsumerRecord, share_member},
     transaction::decided,
 };
-use retrial_env::Lock;
-use retrial_events::{Event, GroupChange, OffsetReach, TransactionChange};
+use retrial_events::{Event, GroupChange, OffsetReach, RemovalReason, TransactionChange};
 use retrial_kernel::Names;
 use retrial_protocol::{
     batch::{Batch, EndTransactionMarker, TransactionResult},
     message::text,
 };
-use retrial_types::{GroupId, SortedMap};
+use retrial_types::{GroupId, MemberId, SortedMap};
 
 use super::{metadata::Metadata, requests::Requests};
 
@@ -26,22 +26,33 @@ const CONSUMER: &str = "consumer";
 /// Committed offsets, by group and client.
 type Commits = Vec<(GroupId, Arc<str>, Vec<OffsetReach>)>;
 
-/// The records of one node's coordinators that have no effect yet.
-pub struct Coordinators {
-    groups: Arc<Lock<Groups>>,
+/// The state in one partition of an internal topic.
+#[derive(Clone, Default)]
+pub struct Coordinator {
     /// Commits of open transactions, by producer id.
     pending: SortedMap<i64, Vec<(Arc<str>, GroupChange)>>,
-}
-
-/// The groups as the coordinators of all nodes have written them.
-#[derive(Default)]
-pub struct Groups {
+    /// The generation and the members of each consumer group, as a new coordinator reads them.
+    stored: SortedMap<Arc<str>, GroupChange>,
     /// The last generation of each classic group.
     generations: SortedMap<GroupId, GroupValue>,
     of_new_protocol: LoggedGroups,
+    /// The machines of the members of share groups.
+    sharing: SortedMap<(GroupId, MemberId), Arc<str>>,
+    /// The transactional id of each producer id that has ended a transaction.
+    transactional_ids: SortedMap<i64, Arc<str>>,
 }
 
-impl Groups {
+impl Coordinator {
+    /// Returns the events of a coordinator that reads this state.
+    pub fn loaded(&self) -> Vec<Event> {
+        self.stored.iter().map(|(group, loaded)| loaded.clone().of(group.clone())).collect()
+    }
+
+    /// Returns the transactional id that has had this producer id.
+    pub fn transactional_id(&self, producer_id: i64) -> Option<Arc<str>> {
+        self.transactional_ids.get(&producer_id).cloned()
+    }
+
     /// Returns the event of a new generation. A group that is written again in its generation shows the static members that
     /// have come back: they have new ids.
     fn decided(
@@ -82,19 +93,38 @@ impl Groups {
         records: SortedMap<GroupId, Vec<ConsumerRecord>>,
         metadata: &Metadata,
     ) -> Vec<Event> {
-        let changes = records.into_iter().filter_map(|(group, records)| {
-            let change =
-                metadata.with_image(|image| self.of_new_protocol.apply(&group, &records, image))?;
-            self.generations.remove(&group);
-            Some(change.of(group.0))
-        });
-        changes.collect()
+        let mut events = Vec::new();
+        for (group, records) in records {
+            let mut changes =
+                metadata.with_image(|image| self.of_new_protocol.apply(&group, &records, image));
+            if changes.is_empty() {
+                continue;
+            }
+            // The members of a classic group are written again when it takes the new protocol.
+            let classic = self.generations.remove(&group).map(|it| it.members).unwrap_or_default();
+            changes.retain(|change| {
+                !matches!(change, GroupChange::MemberJoined { member, .. } if classic.iter().any(|it| it.member.0 == *member))
+            });
+            events.extend(changes.into_iter().map(|change| change.of(group.0.clone())));
+        }
+        events
     }
-}
 
-impl Coordinators {
-    pub fn new(groups: Arc<Lock<Groups>>) -> Self {
-        Coordinators { groups, pending: SortedMap::new() }
+    /// Returns the event of a record that has the member of a share group, or that removes it (`client` is `None`).
+    fn shares(&mut self, group: GroupId, id: MemberId, client: Option<Arc<str>>) -> Option<Event> {
+        let member = id.0.clone();
+        let key = (group.clone(), id);
+        let change = match client {
+            Some(client) => {
+                let is_new = self.sharing.insert(key, client.clone()).is_none();
+                is_new.then_some(GroupChange::MemberJoined { member, client })?
+            }
+            None => {
+                let client = self.sharing.remove(&key)?;
+                GroupChange::MemberLeft { member, client, reason: RemovalReason::Unknown }
+            }
+        };
+        Some(change.of(group.0))
     }
 
     /// Returns the events of a batch of `__consumer_offsets` that this node's coordinator has written.
@@ -118,12 +148,16 @@ impl Coordinators {
         let mut commits = Commits::new();
         for record in batch.records().into_iter().flatten().flatten() {
             let Some(key) = record.key else { continue };
+            if let Some((group, member, host)) = share_member(key.clone(), record.value.clone()) {
+                let client = host.map(|host| machine(&host, names));
+                events.extend(self.shares(group, member, client));
+            }
             match GroupRecord::decode(key, record.value) {
                 // A new group is written in generation 0, before its first rebalance.
                 Ok(GroupRecord::Group { group, value: Some(value) }) if value.generation.0 > 0 => {
                     // The commits before it are those of the members before it.
                     events.extend(self.committed(batch, std::mem::take(&mut commits)));
-                    events.extend(self.groups.lock().decided(group, value, names, requests));
+                    events.extend(self.decided(group, value, names, requests));
                 }
                 Ok(GroupRecord::Consumer { group, mut record }) => {
                     if let ConsumerRecord::Member(_, Some(details)) = &mut record {
@@ -144,12 +178,26 @@ impl Coordinators {
                     let removed = GroupChange::OffsetsRemoved { partitions: vec![partition] };
                     events.push(removed.of(group.0.clone()));
                 }
-                // Groups without members have no record at the end. Other kinds are for other types of groups.
+                Ok(GroupRecord::Group { group, value: None }) => _ = self.stored.remove(&group.0),
+                // Other kinds are for other types of groups.
                 _ => {}
             }
         }
-        events.extend(self.groups.lock().changed(changes, metadata));
+        events.extend(self.changed(changes, metadata));
         events.extend(self.committed(batch, commits));
+        for event in &events {
+            if let Event::Group {
+                group,
+                change:
+                    GroupChange::Generation { generation, members, .. }
+                    | GroupChange::Reconciling { epoch: generation, members, .. },
+            } = event
+            {
+                let loaded =
+                    GroupChange::Loaded { generation: *generation, members: members.clone() };
+                self.stored.insert(group.clone(), loaded);
+            }
+        }
         events
     }
 
@@ -176,11 +224,12 @@ impl Coordinators {
     }
 
     /// Returns the outcomes that a batch of `__transaction_state` decides.
-    pub fn of_transactions(&self, batch: &Batch, requests: &mut Requests) -> Vec<Event> {
+    pub fn of_transactions(&mut self, batch: &Batch, requests: &mut Requests) -> Vec<Event> {
         let records = batch.records().into_iter().flatten().flatten();
         let decisions = records.filter_map(|record| decided(record.key?, record.value?));
         decisions
-            .map(|(id, result)| {
+            .map(|(id, producer, result)| {
+                self.transactional_ids.insert(producer.0, id.0.clone());
                 let reason = requests.reason(id.as_str());
                 TransactionChange::Decided { result, reason }.of(id.0.clone())
             })

@@ -6,13 +6,13 @@
 
 use std::{
     fs, io,
-    os::unix::fs::{FileExt as _, MetadataExt as _},
+    os::unix::fs::{DirEntryExt as _, FileExt as _, MetadataExt as _},
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use bytes::Bytes;
-use retrial_env::{BoxFuture, Disk, File, OpenMode};
+use retrial_env::{BoxFuture, Disk, File, Lock, OpenMode};
 use retrial_types::{Offset, SortedMap, TopicPartition};
 
 use super::{
@@ -23,6 +23,8 @@ use super::{
 /// Says on the simulated disk that the directory is formatted. A disk without it was wiped.
 const FORMATTED: &str = META_PROPERTIES;
 const LOG: &str = ".log";
+/// Follows the name of a segment while compaction writes it.
+const CLEANED: &str = ".cleaned";
 /// In the folder of a partition. A leader writes it when it begins.
 const EPOCHS: &str = "leader-epoch-checkpoint";
 /// Files that Kafka makes again from a log.
@@ -39,6 +41,8 @@ pub enum News {
     Begins(TopicPartition, Offset),
     /// A segment was replaced by one with fewer records.
     Rewritten(TopicPartition),
+    /// Its folder is gone. Another one of its name is another log.
+    Gone(TopicPartition),
 }
 
 /// A segment of a log.
@@ -50,12 +54,20 @@ struct Segment {
     length: u64,
 }
 
+/// The inode of each log's folder.
+type Folders = SortedMap<TopicPartition, u64>;
+
+/// The last content that compaction has synced for each segment of a node, under another name. It outlasts a start.
+pub type Cleaned = Arc<Lock<SortedMap<String, Vec<u8>>>>;
+
 pub struct Logs {
     /// The real log directory.
     directory: PathBuf,
     disk: Arc<dyn Disk>,
     /// By their paths in the log directory.
     segments: SortedMap<String, Segment>,
+    folders: Folders,
+    cleaned: Cleaned,
 }
 
 impl Logs {
@@ -66,14 +78,25 @@ impl Logs {
         node: i32,
         start: u32,
         disk: Arc<dyn Disk>,
+        cleaned: Cleaned,
         lost_power: bool,
     ) -> io::Result<Logs> {
         let directory = folder.join(LOG_DIRECTORY);
-        let logs = Logs { directory, disk, segments: SortedMap::new() };
+        let logs = Logs {
+            directory,
+            disk,
+            cleaned,
+            segments: SortedMap::new(),
+            folders: SortedMap::new(),
+        };
         if !logs.disk.list("")?.iter().any(|name| name == FORMATTED) {
             copy_formatted(formatted, &logs.directory, node, start)?;
             logs.mark_formatted().await?;
-        } else if lost_power {
+            return Ok(logs);
+        }
+        logs.remove_deleted()?;
+        logs.keep_cleaned()?;
+        if lost_power {
             logs.restore()?;
         }
         Ok(logs)
@@ -86,9 +109,34 @@ impl Logs {
         self.disk.sync_dir("").await
     }
 
+    /// Removes the segments from the simulated disk that Kafka has deleted. A power loss brings them back there, and a crash may
+    /// come before the next look.
+    fn remove_deleted(&self) -> io::Result<()> {
+        for log in self.disk.list("")?.into_iter().filter(|name| name != FORMATTED) {
+            for name in self.disk.list(&log)? {
+                let path = format!("{log}/{name}");
+                if !self.directory.join(&path).exists() {
+                    self.disk.remove(&path)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets the simulated disk have the segments that compaction had synced before they took the place of others.
+    fn keep_cleaned(&self) -> io::Result<()> {
+        for (path, content) in self.cleaned.lock().iter() {
+            if fs::read(self.directory.join(path)).is_ok_and(|real| real == *content) {
+                self.disk.create_dir(path.split_once('/').map_or("", |(log, _)| log))?;
+                self.disk.open(path, OpenMode::Truncate)?.write_at(0, content)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Takes from the real files what the simulated disk has lost.
     fn restore(&self) -> io::Result<()> {
-        for (_, path) in segments_in(&self.directory)? {
+        for (_, path) in segments_in(&self.directory, &folders_in(&self.directory)?)? {
             let real = self.directory.join(&path);
             match self.disk.open(&path, OpenMode::Read) {
                 Ok(file) => {
@@ -111,7 +159,9 @@ impl Logs {
     /// Looks at all logs, and returns what has changed since the last time.
     pub fn news(&mut self) -> io::Result<Vec<News>> {
         let mut news = Vec::new();
-        let found = segments_in(&self.directory)?;
+        let folders = folders_in(&self.directory)?;
+        let found = segments_in(&self.directory, &folders)?;
+        self.forget_logs(folders, &mut news)?;
         self.forget_gone(&found, &mut news)?;
         for (partition, path) in found {
             let real = self.directory.join(&path);
@@ -146,6 +196,23 @@ impl Logs {
         Ok(news)
     }
 
+    /// Removes the logs from the simulated disk whose folders are gone or replaced.
+    fn forget_logs(&mut self, folders: Folders, news: &mut Vec<News>) -> io::Result<()> {
+        let before = std::mem::replace(&mut self.folders, folders);
+        for (partition, inode) in before {
+            if self.folders.get(&partition) == Some(&inode) {
+                continue;
+            }
+            let folder = format!("{partition}/");
+            for path in self.segments.keys().filter(|path| path.starts_with(&folder)) {
+                self.disk.remove(path)?;
+            }
+            self.segments.retain(|path, _| !path.starts_with(&folder));
+            news.push(News::Gone(partition));
+        }
+        Ok(())
+    }
+
     /// Removes the segments that are gone from the simulated disk. If they were a log's first ones, it begins later now.
     fn forget_gone(
         &mut self,
@@ -160,9 +227,7 @@ impl Logs {
             let first =
                 found.iter().find(|(_, it)| it.split_once('/').is_some_and(|it| it.0 == log));
             if let Some((partition, first)) = first.filter(|(_, first)| *first > path) {
-                let name = first.rsplit_once('/').map_or("", |(_, name)| name);
-                let offset = name.strip_suffix(LOG).and_then(|name| name.parse().ok());
-                news.push(News::Begins(partition.clone(), Offset(offset.unwrap_or_default())));
+                news.push(News::Begins(partition.clone(), base_of(first)));
             }
         }
         Ok(())
@@ -170,7 +235,7 @@ impl Logs {
 
     /// Returns the partitions that the node has, even if their logs are gone.
     pub fn partitions(&self) -> io::Result<Vec<TopicPartition>> {
-        partitions_in(&self.directory)
+        Ok(folders_in(&self.directory)?.keys().cloned().collect())
     }
 
     /// Returns where an epoch of the partition's leaders begins, once this node knows it.
@@ -196,10 +261,23 @@ impl Logs {
         (free < length as u64).then(|| io::ErrorKind::StorageFull.into())
     }
 
+    /// Returns the partition of a segment, and the offset at which the next one begins if there is one.
+    pub fn segment(&self, path: &Path) -> Option<(TopicPartition, Option<Offset>)> {
+        let path = path.strip_prefix(&self.directory).ok()?.to_str()?;
+        let (log, _) = path.split_once('/')?;
+        let next = self.segments.keys().find(|other| other.as_str() > path);
+        let next = next.filter(|next| next.split_once('/').is_some_and(|(of, _)| of == log));
+        Some((TopicPartition::try_from(log.to_owned()).ok()?, next.map(|next| base_of(next))))
+    }
+
     /// Returns the sync of the simulated file that stands for this one; `None` if it is no log. It makes the file's name
     /// durable, too, as ext4 and XFS do.
     pub fn sync(&self, path: &Path) -> Option<BoxFuture<'static, io::Result<()>>> {
         let path = path.strip_prefix(&self.directory).ok()?.to_str()?;
+        if let Some(segment) = path.strip_suffix(CLEANED).filter(|path| path.ends_with(LOG)) {
+            let content = fs::read(self.directory.join(path)).ok()?;
+            self.cleaned.lock().insert(segment.to_owned(), content);
+        }
         let content = self.segments.get(path)?.simulated.sync();
         let (log, _) = path.split_once('/')?;
         let name = self.disk.sync_dir(log);
@@ -212,27 +290,36 @@ impl Logs {
     }
 }
 
+/// Returns the first offset of the segment with this path.
+fn base_of(path: &str) -> Offset {
+    let name = path.rsplit_once('/').map_or("", |(_, name)| name);
+    Offset(name.strip_suffix(LOG).and_then(|name| name.parse().ok()).unwrap_or_default())
+}
+
 /// Writes bytes over those in a node's file, as no program would.
 pub fn overwrite(file: &Path, position: u64, bytes: &[u8]) -> io::Result<()> {
     fs::OpenOptions::new().write(true).open(file)?.write_all_at(bytes, position)
 }
 
-/// Returns the partitions that have a folder in a log directory, sorted.
-fn partitions_in(directory: &Path) -> io::Result<Vec<TopicPartition>> {
-    let mut partitions = Vec::new();
+/// Returns the partitions that have a folder in a log directory.
+fn folders_in(directory: &Path) -> io::Result<Folders> {
+    let mut folders = SortedMap::new();
     for entry in fs::read_dir(directory)? {
-        let name = entry?.file_name().to_string_lossy().into_owned();
+        let entry = entry?;
         // Other names are files, or logs on their way to be deleted.
-        partitions.extend(TopicPartition::try_from(name));
+        if let Ok(partition) =
+            TopicPartition::try_from(entry.file_name().to_string_lossy().into_owned())
+        {
+            folders.insert(partition, entry.ino());
+        }
     }
-    partitions.sort_unstable();
-    Ok(partitions)
+    Ok(folders)
 }
 
 /// Returns the segments of all logs in a log directory, by partition and in order.
-fn segments_in(directory: &Path) -> io::Result<Vec<(TopicPartition, String)>> {
+fn segments_in(directory: &Path, folders: &Folders) -> io::Result<Vec<(TopicPartition, String)>> {
     let mut segments = Vec::new();
-    for partition in partitions_in(directory)? {
+    for partition in folders.keys() {
         let name = partition.to_string();
         for file in fs::read_dir(directory.join(&name))? {
             let file = file?.file_name();

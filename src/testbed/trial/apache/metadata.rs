@@ -1,85 +1,111 @@
 //! Follows the metadata logs of all voters, and tells what the controller has decided.
 //!
-//! A record is committed once a majority of the voters has it.
+//! A record is committed once a majority of the voters has it, or a later one, in the newest epoch.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use retrial_broker::{Event, Loaded};
 use retrial_env::Lock;
-use retrial_events::{ReplicaChange, name_of};
+use retrial_events::{PartitionChange, ReplicaChange};
 use retrial_history::NodeName;
-use retrial_metadata::{Image, METADATA_TOPIC, METADATA_TOPIC_ID};
+use retrial_metadata::{ConfigResource, Image, METADATA_TOPIC, METADATA_TOPIC_ID};
 use retrial_protocol::batch::{Batch, Batches};
 use retrial_types::{BrokerId, Offset, SortedMap, TopicPartition};
 use uuid::Uuid;
-
-/// The type of the control record by which a new controller begins its epoch (`ControlRecordType.LEADER_CHANGE`).
-const LEADER_CHANGE: i16 = 2;
 
 /// The metadata of a cluster as its voters' logs show it; cheap to clone.
 #[derive(Clone)]
 pub struct Metadata(Arc<Lock<QuorumLogs>>);
 
+#[derive(Default)]
 struct QuorumLogs {
-    logs: SortedMap<NodeName, VoterLog>,
+    /// The batches of each voter that are not committed yet.
+    open: SortedMap<NodeName, Vec<OpenBatch>>,
+    /// The newest epoch of any batch.
+    epoch: i32,
     loaded: Loaded,
+    /// The leader of each partition in each of its epochs.
+    leaders: SortedMap<(TopicPartition, i32), NodeName>,
 }
 
-#[derive(Default)]
-struct VoterLog {
+#[derive(Clone)]
+struct OpenBatch {
+    epoch: i32,
     end: Offset,
-    /// Batches that are not committed yet.
-    open: Vec<Bytes>,
+    bytes: Bytes,
+}
+
+impl QuorumLogs {
+    fn is_committed(&self, batch: &OpenBatch) -> bool {
+        let holders = self.open.values().filter(|log| {
+            log.iter().any(|other| other.epoch == batch.epoch && other.end == batch.end)
+        });
+        batch.epoch == self.epoch && holders.count() * 2 > self.open.len()
+    }
 }
 
 impl Metadata {
     pub fn new(voters: impl IntoIterator<Item = NodeName>) -> Self {
-        let logs = voters.into_iter().map(|voter| (voter, VoterLog::default())).collect();
-        Metadata(Arc::new(Lock::new(QuorumLogs { logs, loaded: Loaded::default() })))
+        let open = voters.into_iter().map(|voter| (voter, Vec::new())).collect();
+        Metadata(Arc::new(Lock::new(QuorumLogs { open, ..QuorumLogs::default() })))
     }
 
-    /// Takes the batches that a voter has appended. Returns the events of the records that are committed by that, each with
-    /// the machine that it is about if that is not the voter.
-    pub fn appended(&self, voter: &NodeName, batches: &Bytes) -> Vec<(Option<NodeName>, Event)> {
+    /// Takes the batches that a voter has appended. Returns the event of its election, and those of the records that are
+    /// committed by that.
+    pub fn appended(&self, voter: &NodeName, batches: &Bytes) -> Vec<Event> {
         let mut state = self.0.lock();
-        let QuorumLogs { logs, loaded } = &mut *state;
+        let QuorumLogs { open, epoch, loaded, .. } = &mut *state;
         // A broker that is no voter has the log, too.
-        let Some(log) = logs.get_mut(voter) else { return Vec::new() };
+        let Some(log) = open.get_mut(voter) else { return Vec::new() };
         let mut rest = batches.clone();
-        for batch in Batches::new(batches.clone()).flatten() {
-            let size = batch.header.size();
-            log.end = batch.header.next_offset();
-            log.open.push(rest.split_to(size));
-        }
-        let mut ends: Vec<Offset> = logs.values().map(|log| log.end).collect();
-        ends.sort_unstable();
-        let committed = ends[(ends.len() - 1) / 2];
-        let log = logs.get_mut(voter).expect("it was there");
         let mut events = Vec::new();
-        for bytes in std::mem::take(&mut log.open) {
-            let Some(batch) = Batches::new(bytes.clone()).flatten().next() else { continue };
-            if batch.header.next_offset() > committed {
-                log.open.push(bytes);
-                continue;
+        for Batch { header, .. } in Batches::new(batches.clone()).flatten() {
+            let bytes = rest.split_to(header.size());
+            // No other voter has a record of an epoch before its leader has.
+            if header.leader_epoch.0 > *epoch {
+                *epoch = header.leader_epoch.0;
+                let topic_id = METADATA_TOPIC_ID.to_string().into();
+                let leads =
+                    ReplicaChange::Leads { topic_id, epoch: *epoch, start: header.base_offset };
+                events.push(leads.of(TopicPartition::new(METADATA_TOPIC, 0)));
             }
-            if batch.header.next_offset() <= loaded.end {
-                continue;
+            if header.next_offset() > loaded.end {
+                log.push(OpenBatch {
+                    epoch: header.leader_epoch.0,
+                    end: header.next_offset(),
+                    bytes,
+                });
             }
-            events.extend(new_controller(&batch));
-            loaded.replay(bytes, |_, decisions| {
-                events.extend(decisions.into_iter().map(|event| (None, event)));
+        }
+        let mut committed = log.clone();
+        let count = committed.iter().rposition(|it| state.is_committed(it)).map_or(0, |at| at + 1);
+        committed.truncate(count);
+        for OpenBatch { bytes, .. } in committed {
+            state.loaded.replay(bytes, |_, decisions| {
+                events.extend(decisions);
             });
         }
+        for event in &events {
+            if let Event::Partition {
+                partition,
+                change:
+                    PartitionChange::Created { leader: Some(leader), epoch, .. }
+                    | PartitionChange::Elected { leader: Some(leader), epoch, .. },
+            } = event
+            {
+                state.leaders.insert((partition.clone(), *epoch), leader.clone());
+            }
+        }
+        let end = state.loaded.end;
+        state.open.values_mut().for_each(|log| log.retain(|batch| batch.end > end));
         events
     }
 
-    /// Forgets what a voter has cut off its log.
-    pub fn cut(&self, voter: &NodeName) {
-        let mut state = self.0.lock();
-        let end = state.loaded.end;
-        if let Some(log) = state.logs.get_mut(voter) {
-            *log = VoterLog { end, open: Vec::new() };
+    /// Forgets what a voter has cut off its log, or has lost.
+    pub fn cut(&self, voter: &NodeName, end: Offset) {
+        if let Some(log) = self.0.lock().open.get_mut(voter) {
+            log.retain(|batch| batch.end <= end);
         }
     }
 
@@ -103,6 +129,11 @@ impl Metadata {
         led
     }
 
+    /// Returns the leader that the partition has had in this epoch.
+    pub fn leader_in(&self, partition: &TopicPartition, epoch: i32) -> Option<NodeName> {
+        self.0.lock().leaders.get(&(partition.clone(), epoch)).cloned()
+    }
+
     /// True if the broker leads the partition.
     pub fn leads(&self, broker: BrokerId, partition: &TopicPartition) -> bool {
         let state = self.0.lock();
@@ -114,19 +145,30 @@ impl Metadata {
         look(&self.0.lock().loaded.image)
     }
 
-    /// Returns the name of the topic with this id.
-    pub fn topic_of(&self, id: Uuid) -> Option<String> {
+    /// Returns the partition of a message that has the topic's name or, in newer versions, its id.
+    pub fn partition(&self, name: &str, id: Uuid, number: i32) -> TopicPartition {
         if id == METADATA_TOPIC_ID {
-            return Some(METADATA_TOPIC.to_owned());
+            return TopicPartition::new(METADATA_TOPIC, number);
         }
         let state = self.0.lock();
-        state.loaded.image.topic_by_id(id).map(|topic| topic.name.to_string())
+        let known = state.loaded.image.topic_by_id(id).filter(|_| name.is_empty());
+        TopicPartition::new(known.map_or(name, |topic| topic.name.as_str()), number)
     }
 
     /// Returns the partition's in-sync replicas.
     pub fn isr(&self, partition: &TopicPartition) -> Vec<BrokerId> {
         let state = self.0.lock();
         state.loaded.image.partition(partition).map(|found| found.isr.clone()).unwrap_or_default()
+    }
+
+    /// True if the partition's ISR is large enough to commit records. `default` is `min.insync.replicas` of the brokers.
+    pub fn has_min_isr(&self, partition: &TopicPartition, default: usize) -> bool {
+        let state = self.0.lock();
+        let image = &state.loaded.image;
+        let own = image.config(&ConfigResource::Topic(partition.topic.clone()));
+        let least =
+            own.and_then(|own| own.get("min.insync.replicas")?.parse().ok()).unwrap_or(default);
+        image.partition(partition).is_some_and(|it| it.isr.len() >= least.min(it.replicas.len()))
     }
 
     /// True if the partition has one replica.
@@ -147,23 +189,4 @@ impl Metadata {
         let image = &state.loaded.image;
         brokers.into_iter().all(|id| image.broker(id).is_some_and(|broker| !broker.fenced))
     }
-}
-
-/// Returns the event that a machine became the active controller, if the batch begins its epoch.
-fn new_controller(batch: &Batch) -> Option<(Option<NodeName>, Event)> {
-    if !batch.header.attributes.is_control() {
-        return None;
-    }
-    let record = batch.records().ok()?.next()?.ok()?;
-    let kind = i16::from_be_bytes(*record.key?.get(2..)?.first_chunk()?);
-    let leader = i32::from_be_bytes(*record.value?.get(2..)?.first_chunk()?);
-    if kind != LEADER_CHANGE {
-        return None;
-    }
-    let change = ReplicaChange::Leads {
-        topic_id: METADATA_TOPIC_ID.to_string().into(),
-        epoch: batch.header.leader_epoch.0,
-        start: batch.header.base_offset,
-    };
-    Some((Some(name_of(BrokerId(leader))), change.of(TopicPartition::new(METADATA_TOPIC, 0))))
 }

@@ -4,12 +4,19 @@
 //! read from its files, each time it sends something: so the history knows of an append before a client can.
 
 mod coordinators;
+mod decisions;
 mod logs;
 mod metadata;
 mod node;
+mod operator;
+mod refusals;
 mod release;
 mod requests;
 mod settings;
+mod share_messages;
+#[cfg(test)]
+mod share_tests;
+mod shares;
 #[cfg(test)]
 mod tests;
 mod watch;

@@ -3,18 +3,20 @@
 
 use std::{ffi::OsString, fs, io, path::PathBuf, sync::Arc, time::Duration};
 
-use retrial_client::{Admin, AdminConfig, NewTopic};
+use retrial_client::{Admin, AdminConfig};
+use retrial_config::BrokerConfig;
 use retrial_env::{Address, Env, Lock};
 use retrial_events::{BrokerEvent, Event};
 use retrial_history::NodeName;
 use retrial_kernel::{Ending, Names, Observer, Program};
-use retrial_plan::{Plan, replicas_of_topics};
+use retrial_plan::Plan;
 use retrial_types::{BrokerId, node_id};
 
 use super::{
-    coordinators::{Coordinators, Groups},
-    logs::Logs,
+    decisions::Decisions,
+    logs::{Cleaned, Logs},
     metadata::Metadata,
+    operator,
     release::Release,
     requests::Requests,
     settings,
@@ -42,28 +44,36 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 struct Node {
     id: BrokerId,
     name: NodeName,
+    is_broker: bool,
     settings: String,
+    defaults: Arc<BrokerConfig>,
     release: Release,
     folders: Arc<Folders>,
     machines: Machines,
     metadata: Metadata,
-    groups: Arc<Lock<Groups>>,
+    decisions: Decisions,
+    cleaned: Cleaned,
 }
 
-/// Puts every broker and controller of the plan on its machine, not started yet.
+/// Puts every broker and controller of the plan on its machine, not started yet. `defaults` has the plan's settings.
 ///
 /// # Errors
-/// Says what the release lacks.
+/// Says what the release lacks, or what of the plan it cannot run.
 pub fn add_apache_kafka(
     plan: &Arc<Plan>,
     release: &str,
+    defaults: BrokerConfig,
     machines: &Machines,
     placement: &Placement,
     folders: &Arc<Folders>,
 ) -> Result<Apache, String> {
+    if let Some(obstacle) = plan.obstacles().first() {
+        return Err(obstacle.to_string());
+    }
     let release = Release::prepare(release, &|what| tracing::info!("{what}"))?;
     let metadata = Metadata::new(placement.voters());
-    let groups = Arc::default();
+    let decisions = Decisions::default();
+    let defaults = Arc::new(defaults);
     let added = plan.added_brokers().into_iter().map(|(name, _)| NodeName::from(name));
     for name in placement.brokers().chain(added).chain(placement.controllers()) {
         let Some(id) = node_id(&name) else { continue };
@@ -71,12 +81,15 @@ pub fn add_apache_kafka(
         let node = Arc::new(Node {
             id,
             name: name.clone(),
-            settings: settings::to_text(&settings::of_node(plan, id, is_broker)),
+            is_broker,
+            defaults: Arc::clone(&defaults),
+            settings: settings::to_text(&settings::of_node(plan, id, is_broker, release.version())),
             release: release.clone(),
             folders: Arc::clone(folders),
             machines: machines.clone(),
             metadata: metadata.clone(),
-            groups: Arc::clone(&groups),
+            decisions: Arc::clone(&decisions),
+            cleaned: Cleaned::default(),
         });
         machines.add(
             name,
@@ -108,7 +121,9 @@ impl Node {
         let disk = Arc::clone(&env.disk);
         let formatted = self.release.formatted();
         self.machines.keeps_logs_in(&self.name, folder.join(settings::LOG_DIRECTORY));
-        let logs = Logs::open(&folder, &formatted, self.id.0, start, disk, lost_power).await?;
+        let cleaned = Arc::clone(&self.cleaned);
+        let logs =
+            Logs::open(&folder, &formatted, self.id.0, start, disk, cleaned, lost_power).await?;
         Ok((folder, logs))
     }
 
@@ -136,12 +151,17 @@ impl Node {
             node: self.name.clone(),
             id: self.id,
             start,
+            is_broker: self.is_broker,
+            is_ready: Lock::default(),
+            defaults: Arc::clone(&self.defaults),
+            shares: Lock::default(),
             machines: self.machines.clone(),
             metadata: self.metadata.clone(),
             names: Arc::clone(&names),
             logs: Lock::new(logs),
             requests: Lock::new(Requests::new(self.metadata.clone())),
-            coordinators: Lock::new(Coordinators::new(Arc::clone(&self.groups))),
+            decisions: Arc::clone(&self.decisions),
+            markers: Lock::default(),
             seen: Lock::default(),
             leading: Lock::default(),
             said: Lock::new(Said::default()),
@@ -168,8 +188,7 @@ impl Apache {
         self.topics.lock().clone()
     }
 
-    /// Creates the topics of the plan as soon as all brokers serve clients, as the first controller does in a cluster of this
-    /// project.
+    /// Sets the cluster up for the plan as soon as all brokers serve clients. Its topics come last.
     pub async fn create_topics(&self, env: &Env) {
         if self.topics().is_some() {
             return;
@@ -177,28 +196,11 @@ impl Apache {
         let brokers: Vec<Address> = bootstrap(&self.plan);
         let admin = Admin::new(env, &brokers, AdminConfig::default());
         let [major, _] = self.release.version();
-        let topics = self.plan.topics.iter().zip(replicas_of_topics(&self.plan));
-        let topics: Vec<NewTopic> = topics
-            .map(|((name, topic), replicas)| NewTopic {
-                name: name.as_str().into(),
-                partitions: -1,
-                replication_factor: -1,
-                replicas,
-                settings: settings::of_topic(&self.plan, &topic.config, major)
-                    .into_iter()
-                    .collect(),
-            })
-            .collect();
         let all = (1..=self.plan.cluster.brokers as i32).map(BrokerId);
         while !self.metadata.has(all.clone()) {
             env.clock.sleep_until(env.clock.now() + LOOK_EVERY).await;
         }
-        let created = match admin.create_topics(&topics).await {
-            Ok(results) => results.into_iter().try_for_each(|(topic, result)| {
-                result.map_err(|error| format!("Apache Kafka refused topic {topic}: {error}"))
-            }),
-            Err(error) => Err(format!("Apache Kafka created no topics: {error}")),
-        };
+        let created = operator::set_up(&admin, &self.plan, major).await;
         *self.topics.lock() = Some(created);
     }
 }

@@ -93,7 +93,8 @@ impl Release {
         let archive = format!("-XX:SharedArchiveFile={}", self.folder.join(CLASSES).display());
         let level = if tracing::enabled!(tracing::Level::DEBUG) { "info" } else { "error" };
         let level = format!("-Dorg.slf4j.simpleLogger.defaultLogLevel={level}");
-        self.java(&[&archive, &level], &["kafka.Kafka", properties])
+        // The codecs unpack their native libraries there, and a node may write only into its own folder.
+        self.java(&[&archive, &level, "-Djava.io.tmpdir=."], &["kafka.Kafka", properties])
     }
 
     /// Returns the formatted log directory, which each node gets a copy of.

@@ -1,27 +1,36 @@
 //! Reads from the requests of a node what Kafka's logs do not say: who commits offsets, who ends transactions, high
-//! watermarks, and what a leader asks of the controller.
+//! watermarks, votes, whom it follows, what it refuses, and what a leader asks of the controller.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use kafka_protocol::messages::{
-    AlterPartitionRequest, AlterPartitionResponse, ApiKey, EndTxnRequest, FetchResponse,
-    InitProducerIdRequest, JoinGroupRequest, OffsetCommitRequest, ProduceRequest, ProduceResponse,
-    TxnOffsetCommitRequest,
+use kafka_protocol::{
+    messages::{
+        AlterPartitionRequest, AlterPartitionResponse, ApiKey, BrokerHeartbeatRequest,
+        DeleteRecordsResponse, EndTxnRequest, FetchRequest, FetchResponse, InitProducerIdRequest,
+        JoinGroupRequest, OffsetCommitRequest, OffsetCommitResponse, ProduceRequest,
+        ProduceResponse, ReadShareGroupStateRequest, TxnOffsetCommitRequest,
+        TxnOffsetCommitResponse, VoteRequest, VoteResponse, fetch_request::FetchPartition,
+    },
+    protocol::HeaderVersion,
 };
 use retrial_env::Address;
-use retrial_events::{DecisionReason, Event, LogChange, ReplicaChange, name_of};
+use retrial_events::{BrokerEvent, DecisionReason, Event, LogChange, ReplicaChange, name_of};
 use retrial_history::NodeName;
 use retrial_protocol::{
     batch::Batches,
+    codecs::Codec,
     later_versions::topic_id,
     message::{RequestHead, decode_request, decode_response},
 };
-use retrial_types::{BrokerId, Offset, SortedMap, TopicPartition};
+use retrial_types::{BrokerId, Offset, SortedMap, TopicPartition, node_id};
 use retrial_wire::Frames;
-use uuid::Uuid;
 
-use super::metadata::Metadata;
+use super::{
+    metadata::Metadata,
+    refusals::{self, MarkerAnswer},
+    share_messages::{self, ShareMessage, States, Ticket},
+};
 
 /// The conversations of a node on all of its connections.
 pub struct Requests {
@@ -35,6 +44,8 @@ pub struct Requests {
     ends: SortedMap<String, (Ticket, DecisionReason)>,
     /// The machine that has last joined a group under a `group.instance.id`.
     instances: SortedMap<(String, String), NodeName>,
+    /// The node's last vote.
+    vote: Option<Vote>,
 }
 
 struct Conversation {
@@ -54,15 +65,44 @@ struct Asked {
 }
 
 enum Question {
-    Fetch,
+    /// `is_own` is true if this node fetches.
+    Fetch {
+        is_own: bool,
+    },
     Produce(Vec<Numbered>),
+    DeleteRecords,
     AlterPartition,
-    /// A request whose effect a coordinator writes into its log.
-    ToCoordinator,
+    Vote(Vote),
+    Markers,
+    /// A request that may end a transaction.
+    End,
+    Commit {
+        group: Arc<str>,
+        is_transactional: bool,
+    },
+    ShareFetch,
+    ShareAcknowledge,
+    ReadShareState(Arc<str>),
+    WriteShareState(States),
 }
 
-/// A request: its connection and its correlation id.
-type Ticket = (u64, i32);
+/// The question of a request whose answer will show something, and what the request shows itself.
+type Read = (Option<Question>, Vec<Shown>);
+
+/// An epoch of the quorum, and a candidate.
+type Vote = (i32, BrokerId);
+
+struct Answer {
+    frame: Bytes,
+    correlation: i32,
+    version: i16,
+}
+
+impl Answer {
+    fn read<M: Codec + HeaderVersion>(self) -> Option<M> {
+        decode_response(self.frame, self.correlation, self.version).ok()
+    }
+}
 
 /// A partition, and the id and epoch of a producer that writes to it.
 type Producer = (TopicPartition, i64, i16);
@@ -92,6 +132,16 @@ impl Conversation {
 pub enum Shown {
     /// The leader's high watermark.
     HighWatermark(TopicPartition, Offset),
+    /// The start of this node's log.
+    Start(TopicPartition, Offset),
+    /// This node fetches from that leader, in that epoch.
+    Follows(TopicPartition, NodeName, i32),
+    /// That follower has its log up to this offset, and this epoch at its end.
+    Fetched(TopicPartition, NodeName, Offset, i32),
+    /// This broker has recovered its logs, and wants to be unfenced.
+    Ready,
+    Marker(MarkerAnswer),
+    Share(ShareMessage),
     /// Something that has happened on this node.
     Event(Event),
 }
@@ -119,13 +169,8 @@ impl Requests {
             metadata,
             ends: SortedMap::new(),
             instances: SortedMap::new(),
+            vote: None,
         }
-    }
-
-    /// Returns the partition of a message that has the topic's name or, in newer versions, its id.
-    fn partition(&self, name: &str, id: Uuid, number: i32) -> TopicPartition {
-        let known = if name.is_empty() { self.metadata.topic_of(id) } else { None };
-        TopicPartition::new(known.as_deref().unwrap_or(name), number)
     }
 
     /// Begins to read a connection that a client has opened.
@@ -170,7 +215,7 @@ impl Requests {
         let mut shown = Vec::new();
         let Some(conversation) = self.connections.get_mut(&connection) else { return shown };
         conversation.responses.add(bytes);
-        let leader = (!conversation.serves).then(|| conversation.peer.clone());
+        let peer = conversation.peer.clone();
         let mut answers = Vec::new();
         while let Some(frame) = conversation.responses.take() {
             let Some(correlation) = frame.first_chunk().copied().map(i32::from_be_bytes) else {
@@ -180,24 +225,81 @@ impl Requests {
                 answers.push((frame, correlation, asked));
             }
         }
-        for (frame, correlation, Asked { version, question }) in answers {
-            let read = match question {
-                Question::Fetch => decode_response(frame, correlation, version)
-                    .map(|answer| self.fetched(&answer, leader.as_ref())),
-                Question::Produce(batches) => decode_response(frame, correlation, version)
-                    .map(|answer| self.produced(answer, &batches)),
-                // Its effect is in the log by now, or it has none.
-                Question::ToCoordinator => {
-                    self.commits.retain(|commit| commit.ticket != (connection, correlation));
-                    self.ends.retain(|_, (ticket, _)| *ticket != (connection, correlation));
-                    continue;
-                }
-                Question::AlterPartition => {
-                    decode_response(frame, correlation, version).map(|answer| self.altered(&answer))
-                }
-            };
+        for (frame, correlation, asked) in answers {
             // The client will say itself that it cannot read an answer.
+            let read = self.answer((connection, correlation), &peer, frame, asked);
             shown.extend(read.unwrap_or_default());
+        }
+        shown
+    }
+
+    fn answer(
+        &mut self,
+        ticket: Ticket,
+        peer: &NodeName,
+        frame: Bytes,
+        Asked { version, question }: Asked,
+    ) -> Option<Vec<Shown>> {
+        let answer = Answer { frame, correlation: ticket.1, version };
+        let metadata = &self.metadata;
+        Some(match question {
+            Question::Fetch { is_own } => self.fetched(&answer.read()?, is_own.then_some(peer)),
+            Question::Produce(batches) => self.produced(answer.read()?, &batches),
+            Question::DeleteRecords => deleted(&answer.read()?),
+            Question::AlterPartition => self.altered(&answer.read()?),
+            Question::Vote(vote) => {
+                let topics = answer.read::<VoteResponse>()?.topics;
+                let is_granted = topics.first()?.partitions.first()?.vote_granted;
+                self.voted(Some(vote).filter(|_| is_granted))
+            }
+            Question::Markers => {
+                refusals::of_markers(&answer.read()?).into_iter().map(Shown::Marker).collect()
+            }
+            // The effects of these two are in the log by now, or they have none.
+            Question::End => {
+                self.ends.retain(|_, (asked, _)| *asked != ticket);
+                Vec::new()
+            }
+            Question::Commit { group, is_transactional } => {
+                self.commits.retain(|commit| commit.ticket != ticket);
+                let errors = commit_errors(answer, is_transactional)?.into_iter();
+                vec![Shown::Event(refusals::of_commit(errors, peer.clone())?.of(group))]
+            }
+            Question::ShareFetch => {
+                vec![Shown::Share(share_messages::fetched(ticket, &answer.read()?, metadata))]
+            }
+            Question::ShareAcknowledge => {
+                vec![Shown::Share(ShareMessage::Answered(ticket, Vec::new(), Duration::ZERO))]
+            }
+            Question::ReadShareState(group) => {
+                vec![Shown::Share(share_messages::read(group, &answer.read()?, metadata))]
+            }
+            Question::WriteShareState(changes) => {
+                vec![Shown::Share(share_messages::written(changes, &answer.read()?, metadata))]
+            }
+        })
+    }
+
+    /// Returns the event of a vote, unless the node has only repeated its last one.
+    fn voted(&mut self, vote: Option<Vote>) -> Vec<Shown> {
+        let new = vote.filter(|vote| self.vote.replace(*vote) != Some(*vote));
+        let voted = new.map(|(epoch, id)| BrokerEvent::Voted { epoch, candidate: name_of(id) });
+        Vec::from_iter(voted.map(|voted| Shown::Event(Event::Broker(voted))))
+    }
+
+    /// Returns what `show` makes of each partition of a Fetch.
+    fn fetches(
+        &self,
+        request: &FetchRequest,
+        show: impl Fn(TopicPartition, &FetchPartition) -> Shown,
+    ) -> Vec<Shown> {
+        let mut shown = Vec::new();
+        for topic in &request.topics {
+            for one in &topic.partitions {
+                let partition =
+                    self.metadata.partition(&topic.topic, topic.topic_id, one.partition);
+                shown.push(show(partition, one));
+            }
         }
         shown
     }
@@ -207,8 +309,12 @@ impl Requests {
         let mut shown = Vec::new();
         for topic in &answer.responses {
             for one in &topic.partitions {
-                let partition = self.partition(&topic.topic, topic.topic_id, one.partition_index);
+                let partition =
+                    self.metadata.partition(&topic.topic, topic.topic_id, one.partition_index);
                 let epoch = one.diverging_epoch.epoch;
+                if leader.is_none() && one.error_code == 0 {
+                    shown.push(Shown::Start(partition.clone(), Offset(one.log_start_offset)));
+                }
                 match leader {
                     // The follower cuts its log first. Until then the high watermark says nothing of its records.
                     Some(leader) if epoch >= 0 => {
@@ -228,7 +334,7 @@ impl Requests {
         let mut shown = Vec::new();
         for topic in &request.topics {
             for one in &topic.partitions {
-                let partition = self.partition("", topic.topic_id, one.partition_index);
+                let partition = self.metadata.partition("", topic.topic_id, one.partition_index);
                 // Version 3 has the epochs (KIP-903).
                 let with_epochs = one.new_isr_with_epochs.iter().map(|member| &member.broker_id);
                 let wanted: Vec<_> =
@@ -248,7 +354,7 @@ impl Requests {
         let mut shown = Vec::new();
         for topic in &answer.topics {
             for one in &topic.partitions {
-                let partition = self.partition("", topic.topic_id, one.partition_index);
+                let partition = self.metadata.partition("", topic.topic_id, one.partition_index);
                 let change = match one.error_code {
                     0 => ReplicaChange::IsrConfirmed {
                         isr: one.isr.iter().map(|id| name_of(BrokerId(id.0))).collect(),
@@ -266,7 +372,9 @@ impl Requests {
         let mut shown = Vec::new();
         for topic in answer.responses {
             for one in topic.partition_responses {
-                let partition = self.partition(&topic.name, topic.topic_id, one.index);
+                let partition = self.metadata.partition(&topic.name, topic.topic_id, one.index);
+                let refused = refusals::of_batch(one.error_code);
+                shown.extend(refused.map(|change| Shown::Event(change.of(partition.clone()))));
                 let Some(batch) = batches.iter().find(|batch| batch.producer.0 == partition) else {
                     continue;
                 };
@@ -290,7 +398,7 @@ impl Requests {
         let mut batches = Vec::new();
         for topic in &request.topic_data {
             for one in &topic.partition_data {
-                let partition = self.partition(&topic.name, topic.topic_id, one.index);
+                let partition = self.metadata.partition(&topic.name, topic.topic_id, one.index);
                 let records = one.records.clone().unwrap_or_default();
                 for batch in Batches::new(records).flatten() {
                     let header = batch.header;
@@ -313,31 +421,101 @@ impl Requests {
     fn request(&mut self, connection: u64, mut frame: Bytes) -> Option<Vec<Shown>> {
         let head = RequestHead::take(&mut frame).ok()?;
         let version = head.version;
+        let key = ApiKey::try_from(head.api_key).ok()?;
         let conversation = self.connections.get(&connection)?;
-        let mut shown = Vec::new();
-        let question = match (ApiKey::try_from(head.api_key).ok()?, conversation.serves) {
-            (ApiKey::Fetch, _) => Some(Question::Fetch),
-            (ApiKey::AlterPartition, false) => {
-                shown = self.alters(&decode_request(frame, version).ok()?);
-                Some(Question::AlterPartition)
-            }
-            (ApiKey::Produce, true) => {
-                let request: ProduceRequest = decode_request(frame, version).ok()?;
-                let batches = self.numbered(&request);
-                // Without acknowledgements there is no answer.
-                (request.acks != 0 && !batches.is_empty()).then_some(Question::Produce(batches))
-            }
-            (key, true) => {
-                let client = conversation.peer.clone();
-                self.remember((connection, head.correlation_id), &client, key, frame, version)
-            }
-            (_, false) => None,
+        let peer = conversation.peer.clone();
+        let (question, shown) = match conversation.serves {
+            true => self.is_asked((connection, head.correlation_id), peer, key, frame, version)?,
+            false => self.asks(&peer, key, frame, version)?,
         };
         if let Some(question) = question {
             let conversation = self.connections.get_mut(&connection)?;
             conversation.waiting.insert(head.correlation_id, Asked { version, question });
         }
         Some(shown)
+    }
+
+    /// Reads a request of this node.
+    fn asks(&mut self, peer: &NodeName, key: ApiKey, frame: Bytes, version: i16) -> Option<Read> {
+        Some(match key {
+            ApiKey::Fetch => {
+                let shown =
+                    self.fetches(&decode_request(frame, version).ok()?, |partition, asked| {
+                        Shown::Follows(partition, peer.clone(), asked.current_leader_epoch)
+                    });
+                (Some(Question::Fetch { is_own: true }), shown)
+            }
+            ApiKey::AlterPartition => {
+                (Some(Question::AlterPartition), self.alters(&decode_request(frame, version).ok()?))
+            }
+            // A candidate has voted for itself.
+            ApiKey::Vote => (None, self.voted(vote_of(&decode_request(frame, version).ok()?))),
+            ApiKey::BrokerHeartbeat => {
+                let request: BrokerHeartbeatRequest = decode_request(frame, version).ok()?;
+                (None, Vec::from_iter((!request.want_fence).then_some(Shown::Ready)))
+            }
+            ApiKey::WriteTxnMarkers => (Some(Question::Markers), Vec::new()),
+            ApiKey::ReadShareGroupState => {
+                let request: ReadShareGroupStateRequest = decode_request(frame, version).ok()?;
+                (Some(Question::ReadShareState(request.group_id.as_str().into())), Vec::new())
+            }
+            ApiKey::WriteShareGroupState => {
+                let request = decode_request(frame, version).ok()?;
+                let changes = share_messages::writes(&request, &self.metadata);
+                (Some(Question::WriteShareState(changes)), Vec::new())
+            }
+            _ => return None,
+        })
+    }
+
+    /// Reads a request of another machine.
+    fn is_asked(
+        &mut self,
+        ticket: Ticket,
+        client: NodeName,
+        key: ApiKey,
+        frame: Bytes,
+        version: i16,
+    ) -> Option<Read> {
+        let mut shown = Vec::new();
+        let question = match key {
+            ApiKey::Fetch => {
+                if node_id(&client).is_some() {
+                    shown =
+                        self.fetches(&decode_request(frame, version).ok()?, |partition, asked| {
+                            Shown::Fetched(
+                                partition,
+                                client.clone(),
+                                Offset(asked.fetch_offset),
+                                asked.last_fetched_epoch,
+                            )
+                        });
+                }
+                Question::Fetch { is_own: false }
+            }
+            ApiKey::DeleteRecords => Question::DeleteRecords,
+            ApiKey::Vote => Question::Vote(vote_of(&decode_request(frame, version).ok()?)?),
+            ApiKey::Produce => {
+                let request: ProduceRequest = decode_request(frame, version).ok()?;
+                let batches = self.numbered(&request);
+                // Without acknowledgements there is no answer.
+                (request.acks != 0).then_some(Question::Produce(batches))?
+            }
+            ApiKey::ShareFetch => {
+                let request = decode_request(frame, version).ok()?;
+                let request = share_messages::fetch(request, client, &self.metadata);
+                shown.push(Shown::Share(ShareMessage::Asked(ticket, request)));
+                Question::ShareFetch
+            }
+            ApiKey::ShareAcknowledge => {
+                let request = decode_request(frame, version).ok()?;
+                let request = share_messages::acknowledge(request, client, &self.metadata);
+                shown.push(Shown::Share(ShareMessage::Asked(ticket, request)));
+                Question::ShareAcknowledge
+            }
+            _ => self.remember(ticket, &client, key, frame, version)?,
+        };
+        Some((Some(question), shown))
     }
 
     /// Remembers a client's request to a coordinator, until the log shows its effect.
@@ -355,11 +533,14 @@ impl Requests {
                 for topic in &request.topics {
                     for one in &topic.partitions {
                         let id = topic_id(&topic.unknown_tagged_fields);
-                        let partition = self.partition(&topic.name, id, one.partition_index);
+                        let partition =
+                            self.metadata.partition(&topic.name, id, one.partition_index);
                         let offset = Offset(one.committed_offset);
                         self.commits(ticket, client, &request.group_id, partition, offset);
                     }
                 }
+                let group = request.group_id.as_str().into();
+                Some(Question::Commit { group, is_transactional: false })
             }
             ApiKey::TxnOffsetCommit => {
                 let request: TxnOffsetCommitRequest = decode_request(frame, version).ok()?;
@@ -371,26 +552,30 @@ impl Requests {
                         self.commits(ticket, client, &request.group_id, partition, offset);
                     }
                 }
+                let group = request.group_id.as_str().into();
+                Some(Question::Commit { group, is_transactional: true })
             }
             ApiKey::EndTxn => {
                 let request: EndTxnRequest = decode_request(frame, version).ok()?;
                 self.ends
                     .insert(request.transactional_id.to_string(), (ticket, DecisionReason::Asked));
+                Some(Question::End)
             }
             ApiKey::InitProducerId => {
                 let request: InitProducerIdRequest = decode_request(frame, version).ok()?;
                 let id = request.transactional_id?.to_string();
                 self.ends.insert(id, (ticket, DecisionReason::Replaced));
+                Some(Question::End)
             }
             ApiKey::JoinGroup => {
                 let request: JoinGroupRequest = decode_request(frame, version).ok()?;
                 let instance =
                     (request.group_id.to_string(), request.group_instance_id?.to_string());
                 self.instances.insert(instance, Arc::clone(client));
+                None
             }
-            _ => return None,
+            _ => None,
         }
-        Some(Question::ToCoordinator)
     }
 
     fn commits(
@@ -430,6 +615,33 @@ impl Requests {
     pub fn reason(&mut self, transactional_id: &str) -> DecisionReason {
         self.ends.remove(transactional_id).map_or(DecisionReason::Timeout, |(_, reason)| reason)
     }
+}
+
+/// Returns the vote for which a candidate asks. A pre-vote is none (KIP-996).
+fn vote_of(request: &VoteRequest) -> Option<Vote> {
+    let asked = request.topics.first()?.partitions.first()?;
+    (!asked.pre_vote).then_some((asked.replica_epoch, BrokerId(asked.replica_id.0)))
+}
+
+fn deleted(answer: &DeleteRecordsResponse) -> Vec<Shown> {
+    let mut shown = Vec::new();
+    for topic in &answer.topics {
+        for one in topic.partitions.iter().filter(|one| one.error_code == 0) {
+            let partition = TopicPartition::new(topic.name.as_str(), one.partition_index);
+            shown.push(Shown::Start(partition, Offset(one.low_watermark)));
+        }
+    }
+    shown
+}
+
+/// Returns the error code of each partition in the answer to a commit.
+fn commit_errors(answer: Answer, is_transactional: bool) -> Option<Vec<i16>> {
+    if is_transactional {
+        let topics = answer.read::<TxnOffsetCommitResponse>()?.topics.into_iter();
+        return Some(topics.flat_map(|topic| topic.partitions).map(|one| one.error_code).collect());
+    }
+    let topics = answer.read::<OffsetCommitResponse>()?.topics.into_iter();
+    Some(topics.flat_map(|topic| topic.partitions).map(|one| one.error_code).collect())
 }
 
 /// Returns the names of the brokers that are not among the others.

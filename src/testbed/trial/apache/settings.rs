@@ -33,8 +33,26 @@ const SMALL: [(&str, &str); 10] = [
     ("auto.create.topics.enable", "false"),
 ];
 
-/// Returns the settings of a node. Those of the plan win.
-pub fn of_node(plan: &Plan, id: BrokerId, is_broker: bool) -> Vec<(String, String)> {
+/// Kafka refuses its own times of KIP-848 outside of these bounds. This project's broker has them only when it is served.
+const UNBOUNDED: [(&str, &str); 4] = [
+    ("group.consumer.min.heartbeat.interval.ms", "1"),
+    ("group.consumer.max.heartbeat.interval.ms", "2147483647"),
+    ("group.consumer.min.session.timeout.ms", "1"),
+    ("group.consumer.max.session.timeout.ms", "2147483647"),
+];
+
+/// When this time is over, a broker of 4.4 that is no voter computes without a pause until it reaches a controller
+/// (`scenarios/found`). A virtual second then takes a minute. The time has no other effect on such a broker, so it gets a day.
+const FETCH_TIMEOUT: (&str, &str) = ("controller.quorum.fetch.timeout.ms", "86400000");
+const SPINS_SINCE: [u32; 2] = [4, 4];
+
+/// Returns the settings of a node in this release. Those of the plan win.
+pub fn of_node(
+    plan: &Plan,
+    id: BrokerId,
+    is_broker: bool,
+    release: [u32; 2],
+) -> Vec<(String, String)> {
     let name = name_of(id);
     let controllers = plan.cluster.controllers;
     let is_apart = matches!(controllers, Controllers::Apart(_));
@@ -69,6 +87,7 @@ pub fn of_node(plan: &Plan, id: BrokerId, is_broker: bool) -> Vec<(String, Strin
     ]
     .iter()
     .chain(&SMALL)
+    .chain(&UNBOUNDED)
     .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
     .collect();
     let rack = usize::try_from(id.0 - 1).ok().and_then(|index| plan.cluster.racks.get(index));
@@ -78,6 +97,12 @@ pub fn of_node(plan: &Plan, id: BrokerId, is_broker: bool) -> Vec<(String, Strin
     for (name, value) in plan.cluster.config.iter().filter(|(name, _)| *name != SEGMENTS) {
         settings.retain(|(known, _)| known != name);
         settings.push((name.clone(), value.clone()));
+    }
+    // If there are several voters, the plan's time is meant for them.
+    let is_meant = voters.len() == 1 && plan.cluster.config.contains_key(FETCH_TIMEOUT.0);
+    if release >= SPINS_SINCE && !is_voter && !is_meant {
+        settings.retain(|(known, _)| known != FETCH_TIMEOUT.0);
+        settings.push((FETCH_TIMEOUT.0.to_owned(), FETCH_TIMEOUT.1.to_owned()));
     }
     settings
 }

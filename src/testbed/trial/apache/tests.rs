@@ -6,23 +6,25 @@ use std::{
     fs,
     io::Write as _,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, LazyLock},
 };
 
 use kafka_protocol::messages::{
     AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse,
-    InitProducerIdRequest, InitProducerIdResponse, TopicName, TransactionalId,
-    alter_partition_request, alter_partition_response, fetch_response,
+    InitProducerIdRequest, InitProducerIdResponse, TopicName, TransactionalId, VoteRequest,
+    VoteResponse, alter_partition_request, alter_partition_response, fetch_response, vote_request,
+    vote_response,
 };
 use retrial_env::{Address, Disk, Env};
-use retrial_events::{DecisionReason, ReplicaChange};
+use retrial_events::{BrokerEvent, DecisionReason, Event, ReplicaChange};
 use retrial_protocol::batch::{BatchBuilder, BatchOptions, Compression, assign};
 use retrial_protocol::message::{encode_request, encode_response};
 use retrial_sim::{MachineOptions, World, WorldOptions};
 use retrial_types::{LeaderEpoch, Offset, Timestamp, TopicPartition};
 
 use super::{
-    logs::{Logs, News},
+    decisions::Journal,
+    logs::{Cleaned, Logs, News},
     metadata::Metadata,
     requests::{Requests, Shown},
 };
@@ -31,10 +33,14 @@ const LOG: &str = "data/orders-0/00000000000000000000.log";
 
 /// Returns a batch of one record.
 fn batch(offset: i64) -> Vec<u8> {
+    batch_in(0, offset)
+}
+
+fn batch_in(epoch: i32, offset: i64) -> Vec<u8> {
     let mut batch = BatchBuilder::new(Compression::None, 1 << 16);
     batch.append(Timestamp(1), None, Some(b"order"), &[]);
     let mut bytes = batch.build(&BatchOptions::default()).to_vec();
-    assign(&mut bytes, Offset(offset), LeaderEpoch(0));
+    assign(&mut bytes, Offset(offset), LeaderEpoch(epoch));
     bytes
 }
 
@@ -53,6 +59,7 @@ fn told(logs: &mut Logs) -> Vec<String> {
         News::Cut(partition, _) => format!("{partition} cut"),
         News::Begins(partition, offset) => format!("{partition} begins {offset}"),
         News::Rewritten(partition) => format!("{partition} rewritten"),
+        News::Gone(partition) => format!("{partition} gone"),
     });
     told.collect()
 }
@@ -79,9 +86,20 @@ fn on_a_node<F: Future<Output = ()> + Send + 'static>(
 }
 
 async fn open(disk: &Arc<dyn Disk>, folder: &Path, start: u32, lost_power: bool) -> Logs {
+    open_with(disk, folder, start, Cleaned::default(), lost_power).await
+}
+
+async fn open_with(
+    disk: &Arc<dyn Disk>,
+    folder: &Path,
+    start: u32,
+    cleaned: Cleaned,
+    lost_power: bool,
+) -> Logs {
     let formatted = folder.join("formatted");
-    let logs =
-        Logs::open(folder, &formatted, 1, start, Arc::clone(disk), lost_power).await.unwrap();
+    let logs = Logs::open(folder, &formatted, 1, start, Arc::clone(disk), cleaned, lost_power)
+        .await
+        .unwrap();
     fs::create_dir_all(folder.join("data/orders-0")).unwrap();
     logs
 }
@@ -108,6 +126,12 @@ fn each_change_of_a_log_is_told_once() {
         assert_eq!(told(&mut logs), ["orders-0 grown 1"]);
         fs::remove_file(&log).unwrap();
         assert_eq!(told(&mut logs), ["orders-0 begins 2"]);
+
+        // The topic is deleted and made again between two looks.
+        fs::rename(folder.join("data/orders-0"), folder.join("data/orders-0.1-delete")).unwrap();
+        fs::create_dir(folder.join("data/orders-0")).unwrap();
+        append(&log, &batch(0));
+        assert_eq!(told(&mut logs), ["orders-0 gone", "orders-0 grown 1"]);
     });
 }
 
@@ -127,6 +151,31 @@ fn a_power_loss_takes_what_was_not_synced() {
         let kept = fs::read(&log).unwrap();
         assert!(kept.starts_with(&batch(0)), "{} bytes", kept.len());
         assert!(kept.len() < 1 << 20 || kept.contains(&0), "nothing was lost");
+    });
+}
+
+#[test]
+fn a_power_loss_undoes_neither_a_deletion_nor_a_compaction() {
+    static CLEANED: LazyLock<Cleaned> = LazyLock::new(Cleaned::default);
+    on_a_node(2, |disk, folder, start| async move {
+        let mut logs = open_with(&disk, &folder, 1, CLEANED.clone(), start > 0).await;
+        let first = folder.join(LOG);
+        let second = first.with_file_name("00000000000000000001.log");
+        if start > 0 {
+            assert_eq!(disk.list("orders-0").unwrap(), ["00000000000000000001.log"]);
+            assert_eq!(fs::read(&second).unwrap(), batch(2));
+            return;
+        }
+        append(&first, &batch(0));
+        append(&second, &[batch(1), batch(2)].concat());
+        logs.news().unwrap();
+        logs.sync(&first).unwrap().await.unwrap();
+        logs.sync(&second).unwrap().await.unwrap();
+        fs::remove_file(&first).unwrap();
+        let cleaned = second.with_extension("log.cleaned");
+        append(&cleaned, &batch(2));
+        assert!(logs.sync(&cleaned).is_none());
+        fs::rename(&cleaned, &second).unwrap();
     });
 }
 
@@ -204,4 +253,57 @@ fn a_request_that_has_its_answer_is_not_the_reason_of_a_later_decision() {
     requests.received(1, &init);
     requests.sent(1, &encode_response(7, 4, &InitProducerIdResponse::default()).unwrap());
     assert_eq!(requests.reason("shop"), DecisionReason::Timeout);
+}
+
+#[test]
+fn a_vote_is_seen_once_and_a_pre_vote_is_none() {
+    let mut requests = Requests::new(Metadata::new([]));
+    requests.accepted(1, &Address::new("b2", 40_000));
+    let mut ask = |is_pre_vote, is_granted| {
+        let asked = vote_request::PartitionData::default().with_replica_epoch(4);
+        let asked = asked.with_replica_id(2.into()).with_pre_vote(is_pre_vote);
+        let topic = vote_request::TopicData::default().with_partitions(vec![asked]);
+        let request = VoteRequest::default().with_topics(vec![topic]);
+        requests.received(1, &encode_request(7, "b2", 2, &request).unwrap());
+        let told = vote_response::PartitionData::default().with_vote_granted(is_granted);
+        let topic = vote_response::TopicData::default().with_partitions(vec![told]);
+        let answer = VoteResponse::default().with_topics(vec![topic]);
+        requests.sent(1, &encode_response(7, 2, &answer).unwrap())
+    };
+    assert_eq!(ask(true, true), []);
+    assert_eq!(ask(false, false), []);
+    let voted = BrokerEvent::Voted { epoch: 4, candidate: "b2".into() };
+    assert_eq!(ask(false, true), [Shown::Event(Event::Broker(voted))]);
+    assert_eq!(ask(false, true), []);
+}
+
+#[test]
+fn metadata_is_committed_when_a_majority_has_the_same_batch_of_the_newest_epoch() {
+    let metadata = Metadata::new(["c1".into(), "c2".into(), "c3".into()]);
+    let append = |voter: &str, epoch, offset| {
+        metadata.appended(&voter.into(), &batch_in(epoch, offset).into());
+        metadata.end()
+    };
+    assert_eq!(append("c1", 1, 0), Offset(0));
+    // Two logs are as long, and differ.
+    assert_eq!(append("c2", 2, 0), Offset(0));
+    // The batch of c2 may still take the place of this one.
+    assert_eq!(append("c3", 1, 0), Offset(0));
+    assert_eq!(append("c1", 3, 1), Offset(0));
+    metadata.cut(&"c1".into(), Offset(1));
+    assert_eq!(append("c3", 3, 1), Offset(0));
+    assert_eq!(append("c1", 3, 1), Offset(2));
+}
+
+#[test]
+fn a_decision_counts_when_it_is_committed_and_never_if_the_next_leader_lacks_it() {
+    let mut journal = Journal::default();
+    let decision = |upto| Event::Broker(BrokerEvent::MetadataApplied { upto: Offset(upto) });
+    for end in 1..=3 {
+        journal.append(Offset(end), |_| vec![decision(end)]);
+    }
+    assert_eq!(journal.commit(|_, end| end <= Offset(1)), [decision(1)]);
+    assert!(journal.goes_on(1, Offset(2)));
+    assert!(!journal.goes_on(0, Offset(0)));
+    assert_eq!(journal.commit(|_, _| true), [decision(2)]);
 }

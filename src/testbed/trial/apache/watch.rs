@@ -3,23 +3,27 @@
 use std::{io, path::Path, sync::Arc};
 
 use bytes::Bytes;
+use retrial_config::{BrokerConfig, ShareGroupConfig};
 use retrial_coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use retrial_env::{Address, BoxFuture, Lock};
-use retrial_events::{Event, LogChange, ReplicaChange, TransactionPart};
-use retrial_history::{NodeName, ProgramEvent};
+use retrial_events::{BrokerEvent, Event, LogChange, ReplicaChange, TransactionPart, names_of};
+use retrial_history::{Fate, NodeName, ProgramEvent, decided};
 use retrial_kernel::{Names, Observer, Output};
-use retrial_metadata::METADATA_TOPIC;
+use retrial_metadata::{ConfigResource, METADATA_TOPIC};
 use retrial_protocol::batch::{Batch, Batches, EndTransactionMarker};
 use retrial_types::{BrokerId, Offset, SortedMap, TopicPartition};
 
 use super::{
-    coordinators::Coordinators,
+    decisions::Decisions,
     logs::{Logs, News},
     metadata::Metadata,
+    refusals::RefusedMarkers,
     requests::{Requests, Shown},
+    share_messages::ShareMessage,
+    shares::{Leader, Shares},
 };
 use crate::{
-    cluster::{Machines, contents},
+    cluster::{Machines, contents, transactions},
     programs::{Complaints, Lines},
 };
 
@@ -27,12 +31,17 @@ pub struct Watch {
     pub node: NodeName,
     pub id: BrokerId,
     pub start: u32,
+    pub is_broker: bool,
+    pub is_ready: Lock<bool>,
     pub machines: Machines,
     pub metadata: Metadata,
     pub names: Arc<Names>,
     pub logs: Lock<Logs>,
     pub requests: Lock<Requests>,
-    pub coordinators: Lock<Coordinators>,
+    pub decisions: Decisions,
+    pub markers: Lock<RefusedMarkers>,
+    pub defaults: Arc<BrokerConfig>,
+    pub shares: Lock<Shares>,
     pub seen: Lock<SortedMap<TopicPartition, Seen>>,
     pub leading: Lock<Leading>,
     pub said: Lock<Said>,
@@ -49,25 +58,31 @@ pub struct Leading {
 
 /// The state of a partition on the node, as far as it has shown it.
 pub struct Seen {
-    /// The last epoch in which it has led; -1 before any.
+    /// The last epoch in which it has led or followed; -1 before any.
     epoch: i32,
+    /// `None` until it has shown where a log starts that it has recovered.
+    start: Option<Offset>,
     end: Offset,
     /// The last high watermark that was recorded; -1 before any.
     high_watermark: Offset,
     /// That of the leader, as it has told this follower; -1 before any.
     of_leader: Offset,
-    /// True once a leader has answered a Fetch of it.
+    /// True once it has sent a Fetch.
     follows: bool,
+    /// Where the log of each follower ends, and its last epoch, as it has told this leader.
+    fetched: SortedMap<NodeName, (Offset, i32)>,
 }
 
 impl Default for Seen {
     fn default() -> Self {
         Seen {
             epoch: -1,
+            start: Some(Offset(0)),
             end: Offset(0),
             high_watermark: Offset(-1),
             of_leader: Offset(-1),
             follows: false,
+            fetched: SortedMap::new(),
         }
     }
 }
@@ -90,15 +105,16 @@ impl Watch {
             Ok(partitions) => partitions,
             Err(error) => return self.escaped(&format!("has logs that cannot be read: {error}")),
         };
-        for partition in partitions.into_iter().filter(|partition| !is_metadata(partition)) {
-            self.recovered(partition, 0);
-        }
+        // A wiped disk has no metadata log.
+        self.metadata.cut(&self.node, self.end(&TopicPartition::new(METADATA_TOPIC, 0)));
+        partitions.into_iter().for_each(|partition| self.recovered(partition, 0));
     }
 
     fn recovered(&self, partition: TopicPartition, cut_bytes: u64) {
         let batches = contents(&self.machines.world.disk(&self.node), &partition);
         let end = batches.last().map_or(Offset(0), |batch| batch.last + 1);
-        self.with(&partition, |seen| seen.end = end);
+        self.ends(&partition, end);
+        self.with(&partition, |seen| seen.start = None);
         self.record(LogChange::Recovered { end, cut_bytes }.of(partition.clone()));
         if !batches.is_empty() {
             self.record(LogChange::Found { batches }.of(partition));
@@ -113,29 +129,31 @@ impl Watch {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return,
             Err(error) => return self.escaped(&format!("has logs that cannot be read: {error}")),
         };
+        for change in &news {
+            if let News::Gone(partition) = change {
+                self.seen.lock().remove(partition);
+                *self.leading.lock() = Leading::default();
+            }
+        }
         self.lead();
         for change in news {
             match change {
-                News::Grown(partition, batches) if is_metadata(&partition) => {
-                    for (node, event) in self.metadata.appended(&self.node, &batches) {
-                        let node = node.unwrap_or_else(|| self.node.clone());
-                        self.machines.record(&node, None, event);
-                    }
-                }
                 News::Grown(partition, batches) => self.appended(&partition, batches),
-                News::Cut(partition, _) if is_metadata(&partition) => self.metadata.cut(&self.node),
                 // No leader has asked for this cut, so the node has found a damaged batch.
                 News::Cut(partition, bytes) if !self.with(&partition, |seen| seen.follows) => {
                     self.recovered(partition, bytes);
                 }
                 News::Cut(partition, _) => {
                     let to = self.end(&partition);
-                    let from = self.with(&partition, |seen| std::mem::replace(&mut seen.end, to));
+                    let from = self.ends(&partition, to);
                     self.record(LogChange::Truncated { from, to }.of(partition));
                 }
                 News::Begins(partition, offset) => {
-                    self.record(LogChange::StartMoved { offset }.of(partition));
+                    // A segment goes only when the start has moved.
+                    self.with(&partition, |seen| _ = seen.start.get_or_insert_default());
+                    self.starts(partition, offset);
                 }
+                News::Gone(_) => {}
                 News::Rewritten(partition) => {
                     let upto = self.end(&partition);
                     self.record(LogChange::Cleaned { upto }.of(partition));
@@ -143,6 +161,72 @@ impl Watch {
             }
         }
         self.follow();
+        self.commit();
+    }
+
+    /// Records a fact that a message of the node shows.
+    fn learn(&self, shown: Shown) {
+        match shown {
+            Shown::HighWatermark(partition, offset) => self.show(&partition, offset),
+            Shown::Start(partition, offset) => self.starts(partition, offset),
+            Shown::Follows(partition, leader, epoch) => self.follows(partition, leader, epoch),
+            Shown::Fetched(partition, follower, end, epoch) => {
+                self.with(&partition, |seen| seen.fetched.insert(follower, (end, epoch)));
+            }
+            Shown::Ready => {
+                if !std::mem::replace(&mut *self.is_ready.lock(), true) {
+                    self.record(Event::Broker(BrokerEvent::Started));
+                }
+            }
+            Shown::Marker(answer) => {
+                let id = self
+                    .decisions
+                    .lock()
+                    .values()
+                    .find_map(|it| it.latest().transactional_id(answer.producer_id));
+                let change = self.markers.lock().take(answer);
+                if let Some((change, id)) = change.zip(id) {
+                    self.record(change.of(id));
+                }
+            }
+            Shown::Share(message) => {
+                let events = self.shares.lock().take(message, self.machines.world.now(), self);
+                events.into_iter().for_each(|event| self.record(event));
+            }
+            Shown::Event(event) => self.record(event),
+        }
+    }
+
+    /// Notes that a log is shorter now, and returns where it has ended before.
+    fn ends(&self, partition: &TopicPartition, end: Offset) -> Offset {
+        if is_metadata(partition) {
+            self.metadata.cut(&self.node, end);
+        }
+        self.with(partition, |seen| std::mem::replace(&mut seen.end, end))
+    }
+
+    /// Records a later start of a log.
+    fn starts(&self, partition: TopicPartition, offset: Offset) {
+        let before = self.with(&partition, |seen| seen.start);
+        self.with(&partition, |seen| seen.start = before.max(Some(offset)));
+        if before.is_some_and(|before| before < offset) {
+            self.record(LogChange::StartMoved { offset }.of(partition));
+        }
+    }
+
+    /// Records the first Fetch of a follower in an epoch. In the quorum a node also fetches to find the leader.
+    fn follows(&self, partition: TopicPartition, leader: NodeName, epoch: i32) {
+        let before = self.with(&partition, |seen| seen.epoch);
+        self.with(&partition, |seen| {
+            seen.follows = true;
+            seen.epoch = before.max(epoch);
+        });
+        if before < epoch && !is_metadata(&partition) {
+            let topic_id = self.metadata.topic_id(partition.topic.as_str());
+            self.record(
+                ReplicaChange::Follows { topic_id, leader: Some(leader), epoch }.of(partition),
+            );
+        }
     }
 
     fn with<T>(&self, partition: &TopicPartition, change: impl FnOnce(&mut Seen) -> T) -> T {
@@ -157,17 +241,21 @@ impl Watch {
     fn appended(&self, partition: &TopicPartition, batches: Bytes) {
         let leads = self.metadata.leads(self.id, partition);
         let mut end = Offset(0);
-        for batch in Batches::new(batches).flatten() {
-            if leads {
+        for batch in Batches::new(batches.clone()).flatten() {
+            let header = &batch.header;
+            // A leader may not know that it is deposed. A follower may fetch what it has once written itself.
+            let is_own = self.metadata.leader_in(partition, header.leader_epoch.0)
+                == Some(self.node.clone())
+                && self.with(partition, |seen| seen.epoch) <= header.leader_epoch.0;
+            if is_own {
                 self.decide(partition, &batch);
             }
-            let header = &batch.header;
             let base_offset = header.base_offset;
             end = header.next_offset();
             let records = u32::try_from(header.next_offset().0 - base_offset.0).unwrap_or_default();
             let epoch = header.leader_epoch.0;
             let checksum = header.crc;
-            let change = match leads {
+            let change = match is_own {
                 true => LogChange::Appended {
                     base_offset,
                     records,
@@ -182,6 +270,12 @@ impl Watch {
             self.record(change.of(partition.clone()));
         }
         self.with(partition, |seen| seen.end = end);
+        if is_metadata(partition) {
+            self.metadata
+                .appended(&self.node, &batches)
+                .into_iter()
+                .for_each(|event| self.record(event));
+        }
         // A record without other replicas is committed at once.
         if leads && self.metadata.is_alone(partition) {
             self.show(partition, end);
@@ -226,32 +320,96 @@ impl Watch {
         });
         drop(leading);
         for (partition, epoch, start) in begun {
-            self.with(&partition, |seen| seen.epoch = epoch);
+            self.with(&partition, |seen| {
+                seen.epoch = epoch;
+                seen.fetched.clear();
+            });
             let topic_id = self.metadata.topic_id(partition.topic.as_str());
-            self.record(ReplicaChange::Leads { topic_id, epoch, start }.of(partition));
+            self.record(ReplicaChange::Leads { topic_id, epoch, start }.of(partition.clone()));
+            self.load(&partition, epoch, start);
         }
     }
 
-    /// Records what a coordinator on this node has decided, if the batch has that.
+    /// Records the groups that the node reads, if it has become their coordinator.
+    fn load(&self, partition: &TopicPartition, epoch: i32, start: Offset) {
+        let mut decisions = self.decisions.lock();
+        let Some(journal) = decisions.get_mut(partition) else { return };
+        // After a restart it may go on in its epoch.
+        let from =
+            if epoch == journal.epoch { self.with(partition, |seen| seen.end) } else { start };
+        let events =
+            if journal.goes_on(epoch, from) { journal.latest().loaded() } else { Vec::new() };
+        drop(decisions);
+        events.into_iter().for_each(|event| self.record(event));
+    }
+
+    /// Reads what a coordinator on this node has decided, if the batch has that.
     fn decide(&self, partition: &TopicPartition, batch: &Batch) {
-        let mut requests = self.requests.lock();
-        let events = match partition.topic.as_str() {
-            OFFSETS_TOPIC => self.coordinators.lock().of_groups(
-                batch,
-                &self.names,
-                &self.metadata,
-                &mut requests,
-            ),
-            TRANSACTIONS_TOPIC => self.coordinators.lock().of_transactions(batch, &mut requests),
-            _ => Vec::new(),
-        };
-        drop(requests);
+        let topic = partition.topic.as_str();
+        if topic != OFFSETS_TOPIC && topic != TRANSACTIONS_TOPIC {
+            return;
+        }
+        let mut decisions = self.decisions.lock();
+        let journal = decisions.entry(partition.clone()).or_default();
+        if !journal.goes_on(batch.header.leader_epoch.0, batch.header.base_offset) {
+            return;
+        }
+        let requests = &mut self.requests.lock();
+        journal.append(batch.header.next_offset(), |state| match topic {
+            OFFSETS_TOPIC => state.of_groups(batch, &self.names, &self.metadata, requests),
+            _ => state.of_transactions(batch, requests),
+        });
+    }
+
+    /// Records the decisions in the partitions of this leader that all of the ISR has fetched.
+    fn commit(&self) {
+        let least = self.defaults.topic_defaults.min_insync_replicas as usize;
+        let mut events = Vec::new();
+        for (partition, journal) in self.decisions.lock().iter_mut() {
+            let leader = self.metadata.leader_in(partition, journal.epoch);
+            if leader.as_ref() != Some(&self.node) {
+                continue;
+            }
+            events.extend(journal.commit(|epoch, end| {
+                let followers =
+                    names_of(self.metadata.isr(partition).into_iter().filter(|id| *id != self.id));
+                let is_enough = self.metadata.has_min_isr(partition, least);
+                self.with(partition, |seen| {
+                    let mut fetched = followers.iter().map(|follower| seen.fetched.get(follower));
+                    is_enough
+                        && seen.end >= end
+                        && fetched.all(|it| it.is_some_and(|it| it.0 >= end && it.1 >= epoch))
+                })
+            }));
+        }
         events.into_iter().for_each(|event| self.record(event));
     }
 }
 
 fn is_metadata(partition: &TopicPartition) -> bool {
     partition.topic.as_str() == METADATA_TOPIC
+}
+
+impl Leader for Watch {
+    fn config(&self, group: &str) -> ShareGroupConfig {
+        let resource = ConfigResource::Group(group.to_owned());
+        self.metadata.with_image(|image| self.defaults.share.group.with(image.config(&resource)))
+    }
+
+    fn bounds(&self, partition: &TopicPartition) -> (Offset, Offset) {
+        let kept = contents(&self.machines.world.disk(&self.node), partition);
+        self.with(partition, |seen| {
+            let start = seen.start.or(kept.first().map(|batch| batch.base)).unwrap_or_default();
+            (start, seen.high_watermark.max(start))
+        })
+    }
+
+    fn aborted(&self, partition: &TopicPartition) -> Vec<i64> {
+        let fates = decided(&transactions(&self.machines.world.disk(&self.node), partition));
+        let aborted =
+            fates.iter().filter(|(it, fate)| it.marker.is_none() && *fate == Fate::Aborted);
+        aborted.flat_map(|(batch, _)| batch.base.0..=batch.last.0).collect()
+    }
 }
 
 impl Observer for Watch {
@@ -282,37 +440,29 @@ impl Observer for Watch {
     }
 
     fn sent(&self, connection: u64, bytes: &[u8]) {
-        let told = self.requests.lock().sent(connection, bytes);
-        for shown in told {
-            match shown {
-                Shown::HighWatermark(partition, offset) => self.show(&partition, offset),
-                Shown::Event(event) => self.record(event),
-            }
+        // A controller says nothing before it has recovered its log.
+        if !self.is_broker {
+            self.learn(Shown::Ready);
         }
+        let told = self.requests.lock().sent(connection, bytes);
+        told.into_iter().for_each(|shown| self.learn(shown));
     }
 
     fn received(&self, connection: u64, bytes: &[u8]) {
         let learnt = self.requests.lock().received(connection, bytes);
         for shown in learnt {
-            if let Shown::HighWatermark(partition, _)
-            | Shown::Event(Event::Replica {
-                partition,
-                change: ReplicaChange::Diverged { .. },
-            }) = &shown
-            {
-                self.with(partition, |seen| seen.follows = true);
-            }
             match shown {
                 Shown::HighWatermark(partition, offset) => {
                     self.with(&partition, |seen| seen.of_leader = offset);
                 }
-                Shown::Event(event) => self.record(event),
+                other => self.learn(other),
             }
         }
     }
 
     fn disconnected(&self, connection: u64) {
         self.requests.lock().closed(connection);
+        self.learn(Shown::Share(ShareMessage::Closed(connection)));
     }
 
     fn refuses(&self, file: &Path, length: usize) -> Option<io::Error> {
@@ -321,7 +471,16 @@ impl Observer for Watch {
 
     fn synced(&self, file: &Path) -> Option<BoxFuture<'static, io::Result<()>>> {
         self.look();
-        self.logs.lock().sync(file)
+        let sync = self.logs.lock().sync(file)?;
+        let (partition, next) = self.logs.lock().segment(file)?;
+        let upto = next.unwrap_or_else(|| self.with(&partition, |seen| seen.end));
+        let machines = self.machines.clone();
+        let node = self.node.clone();
+        Some(Box::pin(async move {
+            sync.await?;
+            machines.record(&node, None, LogChange::Flushed { upto }.of(partition));
+            Ok(())
+        }))
     }
 
     fn escaped(&self, how: &str) {

@@ -5,14 +5,18 @@ use std::{sync::Arc, time::Duration};
 use retrial_checker::UnfiredStep;
 use retrial_env::{Address, Instant};
 use retrial_history::{
-    EventKind, FinalEvent, LogChange, NodeName, Phase, Recorder, TransactionalBatch, TrialEvent,
+    BrokerEvent, EventKind, FinalEvent, LogChange, NodeName, Phase, Recorder, TransactionalBatch,
+    TrialEvent,
 };
 use retrial_plan::{Action, End, Plan, Start};
 use retrial_sim::{Digest, Message, World};
 use retrial_types::{Offset, TopicPartition};
 use retrial_wire::Written;
 
-use super::{links::link_options, setup::longest_session};
+use super::{
+    links::link_options,
+    setup::{broker_config, longest_session},
+};
 use crate::apache::{Apache, add_apache_kafka};
 use crate::cluster::{Machines, Placement, Status, add_brokers, bootstrap, contents, transactions};
 use crate::programs::{Folders, Watches, add_programs};
@@ -124,12 +128,6 @@ impl Drive {
         let addresses: Vec<Address> = bootstrap(&plan);
         let watches = Watches::default();
         add_services(&plan, &machines, &watches);
-        if plan.run.apache_kafka.is_some() && plan.share_groups().next().is_some() {
-            return Err(
-                "a trial with a share group cannot run on Apache Kafka: its logs show no locks"
-                    .into(),
-            );
-        }
         let needs_folders = plan.has_programs() || plan.run.apache_kafka.is_some();
         let folders = needs_folders.then(|| Folders::new(&plan, seed)).transpose();
         let folders =
@@ -139,7 +137,9 @@ impl Drive {
         let trial: NodeName = "trial".into();
         let apache = match plan.run.apache_kafka.as_deref().zip(folders.as_ref()) {
             Some((release, folders)) => {
-                let apache = add_apache_kafka(&plan, release, &machines, &placement, folders)?;
+                let config = broker_config(&plan);
+                let apache =
+                    add_apache_kafka(&plan, release, config, &machines, &placement, folders)?;
                 Some(Arc::new(apache))
             }
             None => {
@@ -229,7 +229,15 @@ impl Drive {
             }
             self.world.sleep(LOOK_EVERY).await;
         }
-        Err("Apache Kafka does not have the plan's topics".to_owned())
+        let ended = self.machines.recorder.with(|history| {
+            history.events.iter().find_map(|event| match &event.kind {
+                EventKind::Broker(BrokerEvent::StorageFailed { error }) => {
+                    Some(format!(". On {} {error}", event.node))
+                }
+                _ => None,
+            })
+        });
+        Err(format!("Apache Kafka does not have the plan's topics{}", ended.unwrap_or_default()))
     }
 
     fn record(&self, event: impl Into<EventKind>) {

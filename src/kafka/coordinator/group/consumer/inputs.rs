@@ -433,11 +433,11 @@ impl Member {
         machine(&self.details.client_host)
     }
 
-    fn joined(&self) -> GroupChange {
+    pub(super) fn joined(&self) -> GroupChange {
         GroupChange::MemberJoined { member: self.id.0.clone(), client: self.client() }
     }
 
-    fn left(&self, reason: RemovalReason) -> GroupChange {
+    pub(super) fn left(&self, reason: RemovalReason) -> GroupChange {
         GroupChange::MemberLeft { member: self.id.0.clone(), client: self.client(), reason }
     }
 }

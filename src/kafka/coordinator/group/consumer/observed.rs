@@ -7,26 +7,38 @@ use crate::{
 };
 
 /// The groups of the new protocol in a log that another coordinator writes.
-#[derive(Default, Debug)]
+#[derive(Clone, Default, Debug)]
 pub struct LoggedGroups(BTreeMap<GroupId, ConsumerGroup>);
 
 impl LoggedGroups {
-    /// Applies the records that one batch has of a group. Returns how far they bring the group, unless they delete it.
+    /// Applies the records that one batch has of a group. Returns what they change, unless they delete the group.
     pub fn apply(
         &mut self,
         id: &GroupId,
         records: &[ConsumerRecord],
         image: &Image,
-    ) -> Option<GroupChange> {
+    ) -> Vec<GroupChange> {
         let before = self.0.remove(id);
         if records.last() == Some(&ConsumerRecord::Group(None)) {
-            return None;
+            return Vec::new();
         }
         let mut group = before.clone().unwrap_or_else(|| ConsumerGroup::new(id.clone()));
         records.iter().for_each(|record| group.apply(record));
-        let progress = group.progress(before.as_ref(), image);
+        let before = before.as_ref();
+        let mut changes = Vec::new();
+        for member in before.into_iter().flat_map(|before| before.members.values()) {
+            changes.extend((!group.still_has(member)).then(|| member.left(RemovalReason::Unknown)));
+        }
+        for member in group.members.values() {
+            let is_new = before.is_none_or(|before| !before.members.contains_key(&member.id));
+            changes.extend(is_new.then(|| member.joined()));
+        }
+        if before.is_none_or(|before| before.epoch.epoch != group.epoch.epoch) {
+            changes.push(GroupChange::RebalanceStarted { reason: group.reason_of_epoch(before) });
+        }
+        changes.extend(group.progress(before, image));
         self.0.insert(id.clone(), group);
-        progress
+        changes
     }
 }
 

@@ -1,0 +1,99 @@
+//! Gives a new cluster of Apache Kafka what the first controller of this project's brokers writes by itself: the features, the
+//! settings of share groups, and the topics of the plan.
+
+use kafka_protocol::messages::{
+    IncrementalAlterConfigsRequest, UpdateFeaturesRequest,
+    incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
+    update_features_request::FeatureUpdateKey,
+};
+use retrial_client::{Admin, NewTopic};
+use retrial_coordinator::transaction::TransactionVersion;
+use retrial_plan::{Plan, replicas_of_topics};
+use retrial_protocol::{ResponseError, message::text};
+use retrial_types::BrokerId;
+
+use super::settings;
+
+/// Any broker passes these requests on to the controller.
+const ASKED: BrokerId = BrokerId(1);
+/// `ConfigResource.Type.GROUP`.
+const GROUP: i8 = 32;
+/// `FeatureUpdate.UpgradeType`.
+const UPGRADE: i8 = 1;
+const SAFE_DOWNGRADE: i8 = 2;
+
+/// `major` is the first number of the release.
+///
+/// # Errors
+/// Says what Kafka has refused.
+pub async fn set_up(admin: &Admin, plan: &Plan, major: u32) -> Result<(), String> {
+    let version = plan.behaviour.transactions.transaction_version;
+    // Earlier releases have no such feature, and only the first protocol.
+    if version != TransactionVersion::default() && major >= 4 {
+        set_feature(admin, "transaction.version", version as i16, SAFE_DOWNGRADE).await?;
+    }
+    if plan.share_groups().next().is_some() {
+        set_feature(admin, "share.version", 1, UPGRADE).await?;
+    }
+    for (group, settings) in plan.share_groups() {
+        configure_group(admin, &group, &settings).await?;
+    }
+    create_topics(admin, plan, major).await
+}
+
+async fn set_feature(admin: &Admin, name: &str, level: i16, how: i8) -> Result<(), String> {
+    let update = FeatureUpdateKey::default()
+        .with_feature(text(name))
+        .with_max_version_level(level)
+        .with_upgrade_type(how);
+    let request = UpdateFeaturesRequest::default().with_feature_updates(vec![update]);
+    let what = format!("{name} {level}");
+    let answer = admin.ask(ASKED, &request).await.map_err(|error| refused(&what, error))?;
+    check(&what, answer.error_code, answer.error_message.as_deref())
+}
+
+async fn configure_group(
+    admin: &Admin,
+    group: &str,
+    settings: &[(String, String)],
+) -> Result<(), String> {
+    let settings = settings.iter().map(|(name, value)| {
+        AlterableConfig::default().with_name(text(name)).with_value(Some(text(value)))
+    });
+    let resource = AlterConfigsResource::default()
+        .with_resource_type(GROUP)
+        .with_resource_name(text(group))
+        .with_configs(settings.collect());
+    let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
+    let what = format!("the settings of {group}");
+    let answer = admin.ask(ASKED, &request).await.map_err(|error| refused(&what, error))?;
+    let mut results = answer.responses.iter();
+    results.try_for_each(|one| check(&what, one.error_code, one.error_message.as_deref()))
+}
+
+async fn create_topics(admin: &Admin, plan: &Plan, major: u32) -> Result<(), String> {
+    let topics = plan.topics.iter().zip(replicas_of_topics(plan));
+    let topics: Vec<NewTopic> = topics
+        .map(|((name, topic), replicas)| NewTopic {
+            name: name.as_str().into(),
+            partitions: -1,
+            replication_factor: -1,
+            replicas,
+            settings: settings::of_topic(plan, &topic.config, major).into_iter().collect(),
+        })
+        .collect();
+    let results =
+        admin.create_topics(&topics).await.map_err(|error| refused("the topics", error))?;
+    results.into_iter().try_for_each(|(topic, result)| {
+        result.map_err(|error| refused(&format!("topic {topic}"), error))
+    })
+}
+
+fn check(what: &str, code: i16, message: Option<&str>) -> Result<(), String> {
+    let Some(error) = ResponseError::try_from_code(code) else { return Ok(()) };
+    Err(refused(what, message.map_or_else(|| error.to_string(), str::to_owned)))
+}
+
+fn refused(what: &str, why: impl std::fmt::Display) -> String {
+    format!("Apache Kafka did not take {what}: {why}")
+}

@@ -1,0 +1,81 @@
+//! Reads from a node's answers what it has refused: a log has only what was taken.
+
+use kafka_protocol::messages::WriteTxnMarkersResponse;
+use retrial_events::{GroupChange, LogChange, TransactionChange};
+use retrial_history::NodeName;
+use retrial_protocol::{ResponseError, exception::exception_of};
+use retrial_types::{SortedMap, TopicPartition};
+
+/// The answer of a partition's leader to the marker of a producer.
+#[derive(PartialEq, Debug)]
+pub struct MarkerAnswer {
+    pub producer_id: i64,
+    pub partition: TopicPartition,
+    pub error: Option<ResponseError>,
+}
+
+/// The last error of each marker that is not written yet, by its producer id and its partition.
+#[derive(Default)]
+pub struct RefusedMarkers(SortedMap<(i64, TopicPartition), ResponseError>);
+
+impl RefusedMarkers {
+    /// Returns the change that an answer brings: another error than before, or the end of the errors.
+    pub fn take(&mut self, answer: MarkerAnswer) -> Option<TransactionChange> {
+        use ResponseError::{InvalidProducerEpoch, TransactionCoordinatorFenced};
+        let MarkerAnswer { producer_id, partition, error } = answer;
+        let marker = (producer_id, partition.clone());
+        match error {
+            None => self.0.remove(&marker).map(|_| TransactionChange::MarkerWritten { partition }),
+            // Another marker has overtaken it.
+            Some(InvalidProducerEpoch | TransactionCoordinatorFenced) => None,
+            Some(error) if self.0.insert(marker, error) == Some(error) => None,
+            Some(error) => Some(TransactionChange::MarkerRefused {
+                partition,
+                error: exception_of(error).into(),
+            }),
+        }
+    }
+}
+
+/// Returns the event of an error in the answer to Produce, if it is about the batch and not about the leader or its replicas.
+pub fn of_batch(code: i16) -> Option<LogChange> {
+    use ResponseError::*;
+    let error = ResponseError::try_from_code(code)?;
+    let is_of_batch = matches!(
+        error,
+        CorruptMessage
+            | MessageTooLarge
+            | RecordListTooLarge
+            | InvalidTimestamp
+            | InvalidRecord
+            | OutOfOrderSequenceNumber
+            | UnknownProducerId
+            | InvalidProducerEpoch
+            | InvalidTxnState
+            | KafkaStorageError
+    );
+    is_of_batch.then(|| LogChange::AppendRejected { error: exception_of(error).into() })
+}
+
+/// Returns the event of the errors in the answer to a commit, unless the node is not the group's coordinator.
+pub fn of_commit(codes: impl Iterator<Item = i16>, client: NodeName) -> Option<GroupChange> {
+    use ResponseError::{CoordinatorLoadInProgress, NotCoordinator};
+    let mut errors = codes.filter_map(ResponseError::try_from_code);
+    let error =
+        errors.find(|error| !matches!(error, NotCoordinator | CoordinatorLoadInProgress))?;
+    Some(GroupChange::CommitRejected { client, error: error.to_string().into() })
+}
+
+pub fn of_markers(answer: &WriteTxnMarkersResponse) -> Vec<MarkerAnswer> {
+    let mut answers = Vec::new();
+    for marker in &answer.markers {
+        for topic in &marker.topics {
+            answers.extend(topic.partitions.iter().map(|one| MarkerAnswer {
+                producer_id: marker.producer_id.0,
+                partition: TopicPartition::new(topic.name.as_str(), one.partition_index),
+                error: ResponseError::try_from_code(one.error_code),
+            }));
+        }
+    }
+    answers
+}

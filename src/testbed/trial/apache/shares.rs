@@ -1,0 +1,250 @@
+//! Follows the locks of share groups (KIP-932) at one leader, from its messages.
+//!
+//! A lock shows in the answer to ShareFetch. Its end shows when a share coordinator has stored it, or when the leader gives the
+//! record out again. It needs a reason, too: an acknowledgement, the end of the member's session, or the lock's time. Without
+//! one the lock stays, and `one-holder` is violated by the next.
+
+use std::{sync::Arc, time::Duration};
+
+use retrial_config::{IsolationLevel, ShareGroupConfig, ShareReset};
+use retrial_coordinator::share::{ACKNOWLEDGED, AVAILABLE, ShareState};
+use retrial_env::Instant;
+use retrial_events::{Event, GroupChange, PositionReason, Settlement, SharedRecords};
+use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
+
+use super::share_messages::{MemberRequest, ShareMessage, States, Ticket};
+
+/// The facts about a leader that no message of a share group has.
+pub trait Leader {
+    fn config(&self, group: &str) -> ShareGroupConfig;
+    /// Returns the start of its log, and its high watermark.
+    fn bounds(&self, partition: &TopicPartition) -> (Offset, Offset);
+    /// Returns the offsets of aborted records in its log.
+    fn aborted(&self, partition: &TopicPartition) -> Vec<i64>;
+}
+
+/// The share partitions of one start of a node.
+#[derive(Default)]
+pub struct Shares {
+    partitions: SortedMap<(Arc<str>, TopicPartition), SharePartition>,
+    /// The requests that have no answer yet, each with the time at which it came.
+    asked: SortedMap<Ticket, (MemberRequest, Instant)>,
+}
+
+#[derive(Default)]
+struct SharePartition {
+    /// All records before it are finished. `None` until the leader has shown where it begins.
+    start: Option<i64>,
+    /// The finished offsets from the start on.
+    finished: SortedSet<i64>,
+    locks: SortedMap<i64, Lock>,
+}
+
+struct Lock {
+    client: Arc<str>,
+    connection: u64,
+    delivery: i16,
+    /// It cannot run out before this time.
+    until: Instant,
+    has_session: bool,
+}
+
+impl Lock {
+    /// Returns why it may have ended without an acknowledgement.
+    fn lapse(&self, now: Instant) -> Option<Settlement> {
+        let ended = (!self.has_session).then_some(Settlement::SessionEnded);
+        (now >= self.until).then_some(Settlement::LockExpired).or(ended)
+    }
+}
+
+impl Shares {
+    /// Returns the events that a message shows.
+    pub fn take(&mut self, message: ShareMessage, now: Instant, leader: &dyn Leader) -> Vec<Event> {
+        let mut events = Vec::new();
+        match message {
+            ShareMessage::Asked(ticket, request) => {
+                if request.ends_session {
+                    self.end_sessions(|lock| lock.client == request.client);
+                }
+                self.asked.insert(ticket, (request, now));
+            }
+            ShareMessage::Answered(ticket, acquired, lasts) => {
+                events = self.answered(ticket, acquired, lasts, now);
+            }
+            ShareMessage::Read(States { group, partitions }) => {
+                for (id, state) in partitions {
+                    let changes = self.load(&group, &id, &state, leader);
+                    events.extend(changes.into_iter().map(|change| change.of(group.clone())));
+                }
+            }
+            ShareMessage::Written(States { group, partitions }) => {
+                for (id, change) in partitions {
+                    let mut changes = self.settle(&group, &id, &change, now);
+                    changes.extend(self.advance(&group, &id, &change, leader));
+                    events.extend(changes.into_iter().map(|change| change.of(group.clone())));
+                }
+            }
+            ShareMessage::Closed(connection) => {
+                self.end_sessions(|lock| lock.connection == connection);
+            }
+        }
+        events
+    }
+
+    fn end_sessions(&mut self, is_ended: impl Fn(&Lock) -> bool) {
+        for lock in self.partitions.values_mut().flat_map(|it| it.locks.values_mut()) {
+            lock.has_session &= !is_ended(lock);
+        }
+    }
+
+    /// Begins a share partition again, without locks.
+    fn load(
+        &mut self,
+        group: &Arc<str>,
+        id: &TopicPartition,
+        state: &ShareState,
+        leader: &dyn Leader,
+    ) -> Vec<GroupChange> {
+        let (log_start, high_watermark) = leader.bounds(id);
+        let begins = match leader.config(group).reset {
+            _ if state.start >= 0 => Some((Offset(state.start), PositionReason::Committed)),
+            ShareReset::Earliest => Some((log_start, PositionReason::ResetToEarliest)),
+            ShareReset::Latest => Some((high_watermark, PositionReason::ResetToLatest)),
+            ShareReset::ByDuration(_) => None,
+        };
+        let start = begins.map(|(start, _)| start.0);
+        let partition = SharePartition { start, ..SharePartition::default() };
+        self.partitions.insert((group.clone(), id.clone()), partition);
+        let loaded = begins.map(|(start, why)| GroupChange::ShareLoaded {
+            partition: id.clone(),
+            start,
+            why,
+        });
+        loaded.into_iter().chain(self.advance(group, id, state, leader)).collect()
+    }
+
+    fn answered(
+        &mut self,
+        ticket: Ticket,
+        acquired: Vec<SharedRecords>,
+        lasts: Duration,
+        now: Instant,
+    ) -> Vec<Event> {
+        let Some((MemberRequest { group, client, .. }, came)) = self.asked.remove(&ticket) else {
+            return Vec::new();
+        };
+        let mut changes = Vec::new();
+        for records in acquired {
+            let id = &records.partition;
+            let partition = self.partitions.entry((group.clone(), id.clone())).or_default();
+            if partition.start.is_none() {
+                let start = records.first;
+                partition.start = Some(start.0);
+                let why = PositionReason::Seek;
+                changes.push(GroupChange::ShareLoaded { partition: id.clone(), start, why });
+            }
+            for offset in records.offsets() {
+                let lock = Lock {
+                    client: client.clone(),
+                    connection: ticket.0,
+                    delivery: records.delivery,
+                    until: came + lasts,
+                    has_session: true,
+                };
+                if let Some(before) = partition.locks.insert(offset, lock)
+                    && let Some(how) = before.lapse(now)
+                {
+                    add_settled(&mut changes, id, offset, &before, how, false);
+                }
+            }
+            changes.push(GroupChange::Acquired { client: client.clone(), records });
+        }
+        changes.into_iter().map(|change| change.of(group.clone())).collect()
+    }
+
+    /// Ends the locks of the deliveries that a change has.
+    fn settle(
+        &mut self,
+        group: &Arc<str>,
+        id: &TopicPartition,
+        change: &ShareState,
+        now: Instant,
+    ) -> Vec<GroupChange> {
+        let mut changes = Vec::new();
+        let Some(partition) = self.partitions.get_mut(&(group.clone(), id.clone())) else {
+            return changes;
+        };
+        for batch in &change.batches {
+            for offset in batch.first..=batch.last {
+                let lock = partition.locks.get(&offset);
+                let Some(lock) = lock.filter(|lock| lock.delivery == batch.deliveries) else {
+                    continue;
+                };
+                let own = self.asked.values().filter(|(it, _)| it.client == lock.client);
+                let told = own.flat_map(|(request, _)| &request.acknowledgements);
+                let mut told = told.filter(|(of, _)| of == id).filter_map(|(_, it)| it.of(offset));
+                // An acknowledgement that comes too late is not what the leader stores.
+                let taken = told.find(|how| {
+                    (*how == Settlement::Accepted) == (batch.state == ACKNOWLEDGED)
+                        && (how.gives_back() || batch.state != AVAILABLE)
+                });
+                let Some(how) = taken.or_else(|| lock.lapse(now)) else { continue };
+                let is_given_up = how.gives_back() && batch.state != AVAILABLE;
+                add_settled(&mut changes, id, offset, lock, how, is_given_up);
+                partition.locks.remove(&offset);
+            }
+        }
+        changes
+    }
+
+    /// Moves the start behind the records that are finished with this state.
+    fn advance(
+        &mut self,
+        group: &Arc<str>,
+        id: &TopicPartition,
+        state: &ShareState,
+        leader: &dyn Leader,
+    ) -> Option<GroupChange> {
+        let partition = self.partitions.get_mut(&(group.clone(), id.clone()))?;
+        let before = partition.start?;
+        for batch in state.batches.iter().filter(|batch| batch.state != AVAILABLE) {
+            partition.finished.extend(batch.first..=batch.last);
+        }
+        // The leader archives aborted records, and does not store that.
+        if leader.config(group).isolation == IsolationLevel::ReadCommitted {
+            partition.finished.extend(leader.aborted(id));
+        }
+        let mut start = before.max(state.start);
+        while partition.finished.contains(&start) {
+            start += 1;
+        }
+        partition.finished.retain(|offset| *offset > start);
+        partition.start = Some(start);
+        let advanced = GroupChange::ShareAdvanced { partition: id.clone(), start: Offset(start) };
+        (start > before).then_some(advanced)
+    }
+}
+
+/// Adds the end of a lock. Neighbours that end alike are one change.
+fn add_settled(
+    changes: &mut Vec<GroupChange>,
+    partition: &TopicPartition,
+    offset: i64,
+    lock: &Lock,
+    how: Settlement,
+    is_given_up: bool,
+) {
+    let offset = Offset(offset);
+    if let Some(GroupChange::Settled { client, records, how: then, is_given_up: was }) =
+        changes.last_mut()
+        && (&*client, *then, *was) == (&lock.client, how, is_given_up)
+        && (&records.partition, records.last + 1, records.delivery)
+            == (partition, offset, lock.delivery)
+    {
+        records.last = offset;
+        return;
+    }
+    let partition = partition.clone();
+    let records = SharedRecords { partition, first: offset, last: offset, delivery: lock.delivery };
+    changes.push(GroupChange::Settled { client: lock.client.clone(), records, how, is_given_up });
+}
