@@ -38,7 +38,7 @@ pub(super) enum Verb {
     Replay(Replay),
     /// Line up two runs of a scenario, and show where they part: two seeds, or something changed
     Diff(Diff),
-    /// Run scenarios on Apache Kafka itself, too, and list the verdicts that differ
+    /// Run scenarios or campaigns on Apache Kafka itself, too, and list the verdicts that differ
     Compare(Compare),
     /// Try a scenario in the browser: change its text, see the run, keep the file. Also the games
     Play(Play),
@@ -272,21 +272,25 @@ pub(super) struct Diff {
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Compare {
-    /// Scenario files, or directories with *.scenario.toml files
-    #[arg(required = true, value_name = "FILE|DIR")]
+    /// Scenario files, directories with *.scenario.toml files, or campaigns (see `hunt --list`)
+    #[arg(required = true, value_name = "FILE|DIR|CAMPAIGN")]
     pub paths: Vec<PathBuf>,
 
     /// A release such as 4.4.0, which Maven brings, or the folder of an unpacked one
     #[arg(long, value_name = "VERSION|DIR")]
     pub kafka: String,
 
-    /// Run every seed of this range [default: the seed of each file]
+    /// Run every seed of this range [default: the seed of each file; a campaign has none]
     #[arg(long, value_name = "A..=B", allow_negative_numbers = true)]
     pub seeds: Option<Seeds>,
 
     /// Run one variant; `base` is the scenario without any, `all` is both
     #[arg(long, value_name = "ID", default_value = "all")]
     pub variant: String,
+
+    /// Write the plans of campaigns into this folder, as scenario files for `run`
+    #[arg(long, value_name = "DIR")]
+    pub out: Option<PathBuf>,
 
     /// Threads to run trials on [default: all cores]
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = jobs)]

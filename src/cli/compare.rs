@@ -1,26 +1,39 @@
-//! `retrial compare`: runs scenarios on this project's brokers and on Apache Kafka, and lists what differs.
+//! `retrial compare`: runs scenarios and campaigns on this project's brokers and on Apache Kafka, and lists what differs.
 
-use std::sync::Arc;
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use retrial_env::Lock;
+use retrial_hunt::Ground;
 use retrial_plan::Plan;
-use retrial_report::{BASE, Disagreement, disagreements};
+use retrial_report::{BASE, Disagreement, Scope, disagreements};
+use retrial_scenario::to_toml;
 use retrial_trial::{Job, run_trial};
+use retrial_types::SortedMap;
 
 use super::{
-    args::Compare,
+    args::{Compare, Seeds},
     exit::Exit,
     run::{prepare_release, select},
-    scenarios,
+    scenarios::{self, Loaded},
     streams::Streams,
     sweep::{InOrder, threads},
 };
 
 /// Each trial takes seconds, so that more would take weeks.
-const MOST_TRIALS: usize = 100_000;
+const MOST_TRIALS: usize = 10_000;
 
 const HEAD: &str = "| scenario | variant | seed | differs in | here | on Apache Kafka |\n|---|---|---|---|---|---|\n";
+
+/// A trial for both kinds of brokers.
+struct Pair {
+    job: Job,
+    scope: Scope,
+}
 
 /// The comparison so far.
 struct Table<'s, 'io> {
@@ -31,46 +44,50 @@ struct Table<'s, 'io> {
 
 /// Prints a table in Markdown, with a row for each difference, or one for a trial without any.
 pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<Exit> {
-    let loaded = match scenarios::load(&args.paths, &[])? {
+    let (paths, campaigns): (Vec<_>, Vec<_>) =
+        args.paths.iter().cloned().partition(|it| it.exists());
+    let loaded = match scenarios::load(&paths, &[])? {
         Ok(loaded) => loaded,
         Err(problems) => {
             scenarios::complain(&problems, streams)?;
             return Ok(Exit::BadInput);
         }
     };
-    let mut cases = select(&loaded, &args.variant, args.seeds.as_ref(), None)?;
-    let of_the_past = cases.extract_if(.., |case| case.plan.has_past_behaviour()).count();
-    let shared = cases.extract_if(.., |case| case.plan.share_groups().next().is_some()).count();
-    if cases.is_empty() {
-        bail!("nothing to compare: each plan has [behaviour] or a share group");
-    }
-    let jobs = cases.iter().flat_map(|case| {
-        let seeds = case.seeds.clone();
-        seeds.map(|seed| Job { plan: Arc::clone(&case.plan), variant: case.variant.clone(), seed })
-    });
-    let jobs: Vec<Job> = jobs.take(MOST_TRIALS + 1).collect();
-    if jobs.len() > MOST_TRIALS {
+    let mut pairs = written(args, &loaded)?;
+    pairs.extend(drawn(args, &campaigns)?);
+    if pairs.len() > MOST_TRIALS {
         bail!("these are too many trials for one comparison: at most {MOST_TRIALS} are allowed");
     }
+    let mut left_out: SortedMap<String, usize> = SortedMap::new();
+    pairs.retain(|pair| {
+        let Some(why) = why_not(&pair.job.plan) else { return true };
+        *left_out.entry(why).or_default() += 1;
+        false
+    });
+    for (why, trials) in left_out {
+        streams.complain(&format!("left out, trials: {trials}. {why}\n"))?;
+    }
+    if pairs.is_empty() {
+        bail!("nothing to compare: all plans are left out");
+    }
+    if let Some(folder) = &args.out {
+        write_drawn(&pairs, folder)?;
+    }
     prepare_release(&args.kafka)?;
-    streams.complain(&format!(
-        "Comparing {} trials. Left out: {of_the_past} with [behaviour], which Apache Kafka cannot switch, and \
-         {shared} with a share group\n",
-        jobs.len()
-    ))?;
+    streams.complain(&format!("Comparing {} trials\n", pairs.len()))?;
     if !args.json {
         streams.print(HEAD)?;
     }
     let table = Lock::new(Table { rows: InOrder::default(), differing: 0, streams });
     retrial_trial::sweep(
-        &jobs,
+        &pairs,
         threads(args.jobs),
-        |job| run_on_both(job, &args.kafka),
+        |pair| run_on_both(pair, &args.kafka),
         |index, found| {
             let mut table = table.lock();
             table.differing += usize::from(!found.is_empty());
-            let text =
-                if args.json { json(&jobs[index], found) } else { rows(&jobs[index], found) };
+            let job = &pairs[index].job;
+            let text = if args.json { json(job, found) } else { rows(job, found) };
             table.rows.add(index, text);
             let ready = table.rows.take();
             // A closed output shows again at the summary.
@@ -79,18 +96,71 @@ pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<E
     );
     let Table { differing, streams, .. } = table.into_inner();
     if !args.json {
-        streams.print(&format!("\n{differing} of {} trials differ.\n", jobs.len()))?;
+        streams.print(&format!("\n{differing} of {} trials differ.\n", pairs.len()))?;
     }
     Ok(if differing == 0 { Exit::AsExpected } else { Exit::NotAsExpected })
 }
 
-fn run_on_both(job: &Job, release: &str) -> Vec<Disagreement> {
+/// Returns the trials of files, and stops when they are too many.
+fn written(args: &Compare, loaded: &[Loaded]) -> anyhow::Result<Vec<Pair>> {
+    if loaded.is_empty() {
+        return Ok(Vec::new());
+    }
+    let cases = select(loaded, &args.variant, args.seeds.as_ref(), None)?;
+    let jobs = cases.iter().flat_map(|case| {
+        let seeds = case.seeds.clone();
+        seeds.map(|seed| Job { plan: Arc::clone(&case.plan), variant: case.variant.clone(), seed })
+    });
+    Ok(jobs.take(MOST_TRIALS + 1).map(|job| Pair { job, scope: Scope::Everything }).collect())
+}
+
+/// Does the same for campaigns. Each seed runs in all of them before the next one does.
+fn drawn(args: &Compare, campaigns: &[PathBuf]) -> anyhow::Result<Vec<Pair>> {
+    let mut grounds = Vec::new();
+    for name in campaigns {
+        let ground = Ground::named(&name.to_string_lossy(), &[]).map_err(anyhow::Error::msg)?;
+        grounds.push(ground.on(Some(args.kafka.clone())));
+    }
+    let Some(first) = grounds.first() else { return Ok(Vec::new()) };
+    let Some(Seeds(seeds)) = &args.seeds else {
+        bail!("the campaign `{}` needs --seeds, like 0..100", first.name);
+    };
+    let all = seeds.clone().flat_map(|seed| grounds.iter().map(move |ground| (ground, seed)));
+    let mut pairs = Vec::new();
+    for (ground, seed) in all.take(MOST_TRIALS + 1) {
+        let plan = ground.plan(seed).map_err(anyhow::Error::msg)?;
+        pairs.push(Pair { job: Job { plan, variant: None, seed }, scope: Scope::Claims });
+    }
+    Ok(pairs)
+}
+
+/// Writes each drawn plan with its seed. The file runs on this project's brokers, and with `--kafka` on the others.
+fn write_drawn(pairs: &[Pair], folder: &Path) -> anyhow::Result<()> {
+    fs::create_dir_all(folder).with_context(|| format!("failed to make {}", folder.display()))?;
+    for Pair { job, .. } in pairs.iter().filter(|pair| pair.scope == Scope::Claims) {
+        let mut plan = Plan::clone(&job.plan);
+        plan.run.apache_kafka = None;
+        plan.run.seed = job.seed;
+        scenarios::write(&folder.join(format!("{}.scenario.toml", plan.name)), &to_toml(&plan))?;
+    }
+    Ok(())
+}
+
+/// Returns why the plan would not be the same on Apache Kafka.
+fn why_not(plan: &Plan) -> Option<String> {
+    if plan.has_past_brokers() {
+        return Some("Apache Kafka cannot switch the [behaviour] of its brokers".to_owned());
+    }
+    plan.obstacles().into_iter().next().map(|obstacle| obstacle.why)
+}
+
+fn run_on_both(Pair { job, scope }: &Pair, release: &str) -> Vec<Disagreement> {
     let [here, apache] = [None, Some(release.to_owned())].map(|brokers| {
         let mut plan = Plan::clone(&job.plan);
         plan.run.apache_kafka = brokers;
         run_trial(&Arc::new(plan), job.variant.as_deref(), job.seed)
     });
-    disagreements(&here, &apache)
+    disagreements(&here, &apache, *scope)
 }
 
 fn rows(job: &Job, found: &[Disagreement]) -> String {

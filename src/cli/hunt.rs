@@ -39,10 +39,8 @@ pub(super) fn hunt(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<E
         let journal = Journal::merged(&args.merge)?;
         return tell(&journal, args, streams);
     }
-    let mut overrides = args.overrides.clone();
-    overrides.extend(args.kafka.as_deref().map(run::prepare_release).transpose()?);
     let hunt = Hunt {
-        grounds: grounds(args, &overrides)?,
+        grounds: grounds(args)?,
         seeds: args.seeds.as_ref().map_or(0..=u64::MAX, |seeds| seeds.0.clone()),
         shard: args.shard,
         variations: args.variations,
@@ -78,7 +76,9 @@ fn list() -> String {
     text
 }
 
-fn grounds(args: &args::Hunt, overrides: &[String]) -> anyhow::Result<Vec<Ground>> {
+fn grounds(args: &args::Hunt) -> anyhow::Result<Vec<Ground>> {
+    let mut of_files = args.overrides.clone();
+    of_files.extend(args.kafka.as_deref().map(run::prepare_release).transpose()?);
     let mut names: Vec<&str> = args.grounds.iter().map(String::as_str).collect();
     if names.is_empty() {
         names.extend(wide_campaigns().into_iter().map(|campaign| campaign.name));
@@ -89,10 +89,10 @@ fn grounds(args: &args::Hunt, overrides: &[String]) -> anyhow::Result<Vec<Ground
             bail!("`{name}` is named twice");
         }
         grounds.push(if Path::new(name).is_file() {
-            let plan = scenarios::load_plan(Path::new(name), overrides, args.variant.as_deref())?;
+            let plan = scenarios::load_plan(Path::new(name), &of_files, args.variant.as_deref())?;
             Ground::of_file(name, plan)
         } else {
-            Ground::named(name, overrides).map_err(anyhow::Error::msg)?
+            Ground::named(name, &args.overrides).map_err(anyhow::Error::msg)?.on(args.kafka.clone())
         });
     }
     Ok(grounds)
@@ -184,6 +184,9 @@ fn tell(journal: &Journal, args: &args::Hunt, streams: &mut Streams) -> anyhow::
         return Ok(exit);
     }
     let mut text = format!("{}\n{}", totals(summary), reached(summary, args.reached));
+    for (why, seeds) in &summary.left_out {
+        text.push_str(&format!("left out, seeds: {seeds}. {why}\n"));
+    }
     text.push_str(&format!("build: {}\n", journal.build));
     for found in &summary.found {
         let seeds: Vec<String> = found.seeds.iter().map(u64::to_string).collect();

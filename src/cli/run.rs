@@ -33,7 +33,7 @@ pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
         }
     };
     let cases = select(&loaded, &args.variant, args.seeds.as_ref(), args.seed)?;
-    if args.kafka.is_some() && cases.iter().any(|case| case.plan.has_past_behaviour()) {
+    if args.kafka.is_some() && cases.iter().any(|case| case.plan.has_past_brokers()) {
         streams.complain("note: [behaviour] changes only simulated clients. Apache Kafka does what its release does\n")?;
     }
     let one_file = args.paths.len() == 1 && args.paths[0].is_file();

@@ -87,3 +87,11 @@ fn a_comparison_of_nothing_is_wrong_usage() {
     assert_eq!(exit, Exit::BadInput);
     assert_has(&err, &["nothing to compare"]);
 }
+
+#[test]
+fn a_comparison_of_a_campaign_needs_seeds_and_tells_what_it_leaves_out() {
+    assert_has(&retrial(&["compare", "producers", "--kafka", "4.4.0"]).2, &["needs --seeds"]);
+    let (_, _, err) =
+        retrial(&["compare", "hw-truncation-loss", "--seeds", "0..3", "--kafka", "4.4.0"]);
+    assert_has(&err, &["left out, trials: 3. Apache Kafka cannot switch"]);
+}

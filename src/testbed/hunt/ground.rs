@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use retrial_campaign::{Campaign, Entry, campaigns, entries};
-use retrial_plan::{Expectation, Guarantee, Plan};
+use retrial_plan::{EventName, Expectation, Guarantee, Obstacle, Part, Plan, Trigger};
 use retrial_scenario::{Scenario, nearest, to_toml};
 
 /// Gives a plan for each seed.
@@ -11,6 +11,8 @@ pub struct Ground {
     /// The word that names it on the command line.
     pub name: String,
     plans: Plans,
+    /// The release of Apache Kafka on which its plans run.
+    release: Option<String>,
 }
 
 enum Plans {
@@ -26,7 +28,7 @@ enum Plans {
 impl Ground {
     /// Returns the plan of a file. Only its `[chaos]` and its timing differ from seed to seed.
     pub fn of_file(name: &str, plan: Arc<Plan>) -> Ground {
-        Ground { name: name.to_owned(), plans: Plans::Written(plan) }
+        Ground { name: name.to_owned(), plans: Plans::Written(plan), release: None }
     }
 
     /// Returns the campaign with this name. For the name or the number of a past behaviour, it returns the campaign of
@@ -49,7 +51,18 @@ impl Ground {
                 "`{name}` is no file, campaign or past behaviour: {help}`retrial hunt --list` names them"
             ));
         };
-        Ok(Ground { name: name.to_owned(), plans })
+        Ok(Ground { name: name.to_owned(), plans, release: None })
+    }
+
+    /// Lets the plans of a campaign run on this release of Apache Kafka.
+    pub fn on(self, release: Option<String>) -> Ground {
+        Ground { release, ..self }
+    }
+
+    /// Returns why the plan of a seed cannot run on the release.
+    pub(crate) fn obstacle(&self, seed: u64) -> Option<Obstacle> {
+        self.release.as_ref()?;
+        self.plan(seed).ok()?.obstacles().into_iter().next()
     }
 
     /// Returns the plan of a file as text; `None` for a campaign.
@@ -67,7 +80,7 @@ impl Ground {
     ///
     /// # Errors
     /// Says why the overrides do not fit that plan.
-    pub(crate) fn plan(&self, seed: u64) -> Result<Arc<Plan>, String> {
+    pub fn plan(&self, seed: u64) -> Result<Arc<Plan>, String> {
         let (campaign, past, overrides) = match &self.plans {
             Plans::Written(plan) => return Ok(Arc::clone(plan)),
             Plans::Drawn { campaign, past, overrides } => (campaign, past, overrides),
@@ -80,14 +93,31 @@ impl Ground {
                 matches!(claim, Expectation::Guarantee { guarantee, .. } if entry.breaks.contains(guarantee) || *guarantee == Guarantee::ProtocolKept)
             });
         }
-        if overrides.is_empty() {
-            return Ok(Arc::new(plan));
+        if !overrides.is_empty() {
+            let loaded = Scenario::load(&plan.name, &plan.name, &to_toml(&plan), overrides);
+            let scenario = loaded.map_err(|problems| {
+                format!("--set does not fit the plan of seed {seed}:\n{problems}")
+            })?;
+            plan = Arc::unwrap_or_clone(scenario.plan);
         }
-        match Scenario::load(&plan.name, &plan.name, &to_toml(&plan), overrides) {
-            Ok(scenario) => Ok(scenario.plan),
-            Err(problems) => {
-                Err(format!("--set does not fit the plan of seed {seed}:\n{problems}"))
-            }
+        if let Some(release) = &self.release {
+            fit(&mut plan, release);
+        }
+        Ok(Arc::new(plan))
+    }
+}
+
+/// Fits a drawn plan to a release of Apache Kafka.
+fn fit(plan: &mut Plan, release: &str) {
+    plan.run.apache_kafka = Some(release.to_owned());
+    // Campaigns choose a check that no release has.
+    plan.behaviour.log.first_sequence_on_empty_state = Default::default();
+    // No claim depends on the moment of a fault. The end of a rebalance shows for every group, and its start does not.
+    for obstacle in plan.obstacles() {
+        if let Part::Step(index) = obstacle.part
+            && let Trigger::When { event, .. } = &mut plan.steps[index].trigger
+        {
+            *event = EventName::Rebalanced;
         }
     }
 }

@@ -145,6 +145,10 @@ impl Hunt {
             let Some(number) = queue.lock().take() else { return };
             let Some((ground, seed)) = self.seed(number) else { return };
             let run = AssertUnwindSafe(|| {
+                if let Some(obstacle) = ground.obstacle(seed) {
+                    let left_out = [(obstacle.why, 1)].into();
+                    return Ok(Summary { seeds: 1, left_out, ..Summary::default() });
+                }
                 self.trials(ground, seed, memory).map(|trials| sum(ground, seed, &trials))
             });
             // The later seeds would wait for this one for ever.

@@ -17,6 +17,9 @@ pub struct Summary {
     pub seeds: u64,
     /// Their trials, with variations and without repetitions.
     pub trials: u64,
+    /// The seeds whose plans cannot run on Apache Kafka, by the reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub left_out: BTreeMap<String, u64>,
     /// The virtual time of these trials.
     pub simulated: Duration,
     /// For each state of a history and each decision of the code: how many trials of each ground reached it.
@@ -47,6 +50,7 @@ impl Summary {
     pub fn merge(&mut self, other: Summary) {
         self.seeds += other.seeds;
         self.trials += other.trials;
+        add(&mut self.left_out, other.left_out);
         self.simulated += other.simulated;
         for (state, trials) in other.reached {
             add(self.reached.entry(state).or_default(), trials);

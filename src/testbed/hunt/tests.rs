@@ -6,7 +6,7 @@ use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 use retrial_checker::{Trial, TrialEnd};
 use retrial_history::TrialEvent;
-use retrial_plan::{Cause, Guarantee, Plan, Trigger};
+use retrial_plan::{Cause, Guarantee, Part, Plan, Trigger};
 use retrial_scenario::Scenario;
 use retrial_trial::{Fork, Job, occurrences, run_future, run_trial};
 
@@ -233,4 +233,29 @@ fn all_futures_from_the_anomaly_on_have_it() {
     let (job, find) = failing();
     let curve = futures(&job, &find, 3, 2, |_, _| {});
     assert_eq!(curve.points.last(), Some(&(find.at, 3)));
+}
+
+#[test]
+fn drawn_plans_are_fitted_to_apache_kafka_or_counted() {
+    let release = Some("4.4.0".to_owned());
+    let ground = Ground::named("storm-classic-groups", &[]).unwrap();
+    let seed = (0..20).find(|seed| {
+        let obstacles = ground.plan(*seed).unwrap().obstacles();
+        !obstacles.is_empty() && obstacles.iter().all(|it| matches!(it.part, Part::Step(_)))
+    });
+    let fitted = ground.on(release.clone()).plan(seed.unwrap()).unwrap();
+    assert_eq!(fitted.obstacles(), []);
+    assert!(!fitted.has_past_brokers() && crate::ground::is_valid(&fitted));
+
+    let small = ["cluster.config.offsets.topic.segment.bytes=4096".to_owned()];
+    let grounds = vec![Ground::named("producers", &small).unwrap().on(release)];
+    let hunt = Hunt { grounds, seeds: 0..=2, shard: Shard { index: 0, count: 1 }, variations: 1 };
+    let mut summary = Summary::default();
+    let ran = hunt.run(0, 1, |of_seed| {
+        summary.merge(of_seed);
+        ControlFlow::Continue(())
+    });
+    ran.unwrap();
+    assert_eq!((summary.seeds, summary.trials), (3, 0));
+    assert_eq!(summary.left_out.into_values().collect::<Vec<_>>(), [3]);
 }

@@ -78,11 +78,6 @@ impl Visible {
 }
 
 impl Plan {
-    /// True if `[behaviour]` brings back something that an earlier release did.
-    pub fn has_past_behaviour(&self) -> bool {
-        self.behaviour != Default::default()
-    }
-
     /// False if real time or a real server takes part.
     pub fn is_repeatable(&self) -> bool {
         !self.run.real_time && self.services.values().all(|service| service.real.is_none())

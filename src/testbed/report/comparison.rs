@@ -19,6 +19,15 @@ pub struct Disagreement {
     pub apache: String,
 }
 
+/// The results that have to be the same. The end of a trial always has to.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Scope {
+    /// Every guarantee, step and expected fact. A file is written so that they do not depend on timing.
+    Everything,
+    /// The guarantees that the plan expects. In a drawn plan all else is chance.
+    Claims,
+}
+
 /// A result of one trial.
 struct Shown {
     /// The part that must be the same in both.
@@ -34,9 +43,9 @@ impl Shown {
 }
 
 /// Returns all in which two trials of one plan disagree, sorted by subject.
-pub fn disagreements(here: &Trial, apache: &Trial) -> Vec<Disagreement> {
-    let here = results(here);
-    let apache = results(apache);
+pub fn disagreements(here: &Trial, apache: &Trial, scope: Scope) -> Vec<Disagreement> {
+    let here = results(here, scope);
+    let apache = results(apache, scope);
     let subjects: SortedSet<&String> = here.keys().chain(apache.keys()).collect();
     let nothing = Shown::plain("nothing to judge");
     let mut found = Vec::new();
@@ -54,20 +63,44 @@ pub fn disagreements(here: &Trial, apache: &Trial) -> Vec<Disagreement> {
     found
 }
 
-fn results(trial: &Trial) -> SortedMap<String, Shown> {
-    let mut results = SortedMap::new();
+fn results(trial: &Trial, scope: Scope) -> SortedMap<String, Shown> {
+    let mut results = match scope {
+        Scope::Everything => everything(trial),
+        Scope::Claims => claims(trial),
+    };
     results.insert("the end".to_owned(), end(&trial.end));
+    results
+}
+
+/// Apache Kafka does not show enough for `protocol-kept`, so only a violation of it is a difference.
+fn is_compared(guarantee: Guarantee, verdict: &Verdict) -> bool {
+    guarantee != Guarantee::ProtocolKept || matches!(verdict, Verdict::Violated { .. })
+}
+
+fn claims(trial: &Trial) -> SortedMap<String, Shown> {
+    let mut results = SortedMap::new();
+    for judgement in &trial.judgements {
+        let claim = &trial.plan.expectations[judgement.expectation];
+        if let Expectation::Guarantee { guarantee, of, .. } = claim
+            && let Some(verdict) = &judgement.verdict
+            && is_compared(*guarantee, verdict)
+        {
+            let shown = Shown { kind: kind_of(verdict), text: judgement.actual.clone() };
+            results.insert(format!("{guarantee} of {of}"), shown);
+        }
+    }
+    results
+}
+
+fn everything(trial: &Trial) -> SortedMap<String, Shown> {
+    let mut results = SortedMap::new();
     for step in 0..trial.plan.steps.len() {
         let has_fired = trial.unfired.iter().all(|unfired| unfired.step != step);
         let shown = Shown::plain(if has_fired { "fired" } else { "never fired" });
         results.insert(format!("step {}", step + 1), shown);
     }
-    for finding in survey(&trial.plan, &trial.history) {
-        // Apache Kafka does not show enough for this guarantee, so only a violation of it is a difference.
-        let holds = matches!(finding.verdict, Verdict::Holds { .. });
-        if finding.guarantee == Guarantee::ProtocolKept && holds {
-            continue;
-        }
+    let findings = survey(&trial.plan, &trial.history).into_iter();
+    for finding in findings.filter(|it| is_compared(it.guarantee, &it.verdict)) {
         let shown = Shown { kind: kind_of(&finding.verdict), text: finding.actual };
         results.insert(format!("{} of {}", finding.guarantee, finding.of), shown);
     }
@@ -113,14 +146,14 @@ mod tests {
     fn other_times_are_no_disagreement() {
         let mut later = lesson();
         later.history.events.iter_mut().for_each(|event| event.at *= 2);
-        assert_eq!(disagreements(&lesson(), &later), []);
+        assert_eq!(disagreements(&lesson(), &later, Scope::Everything), []);
     }
 
     #[test]
     fn a_guarantee_that_apache_kafka_cannot_show_is_no_disagreement() {
         let mut apache = lesson();
         apache.history.setup.apache_kafka = true;
-        assert_eq!(disagreements(&lesson(), &apache), []);
+        assert_eq!(disagreements(&lesson(), &apache, Scope::Everything), []);
     }
 
     #[test]
@@ -133,7 +166,7 @@ mod tests {
                 event.kind = MachineEvent::Resumed.into();
             }
         }
-        let found = disagreements(&lesson(), &other);
+        let found = disagreements(&lesson(), &other, Scope::Everything);
         let about: Vec<&str> = found.iter().map(|it| it.about.as_str()).collect();
         assert!(about.contains(&"processed-at-most-once of billing"), "{found:?}");
         assert_eq!(found.last().unwrap().apache, "no progress: nobody reads");

@@ -39,7 +39,7 @@ mod verdicts;
 mod words;
 
 pub use client_scripts::client_scripts;
-pub use comparison::{Disagreement, disagreements};
+pub use comparison::{Disagreement, Scope, disagreements};
 pub use json::{finished_line, lines_schema, run_lines};
 pub(crate) use ledger::ledgers;
 pub use look::{Look, Signs, fit};
