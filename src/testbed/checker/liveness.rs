@@ -83,6 +83,9 @@ pub(super) fn group_settles(index: &Index<'_>, group: &str) -> Verdict {
         Some((_, state)) if matches!(&**state, "Stable" | "Empty" | "Dead") => {
             Verdict::of(index, 1, Vec::new(), "")
         }
+        Some((_, state)) if &**state == "Unknown" => {
+            Verdict::unknown("a member is outside, and Apache Kafka shows no rebalance")
+        }
         Some((event, state)) => {
             let what = format!("{group} ended as {state}");
             let violation = Violation::new("unsettled-group", what, why_unsettled(index, group));

@@ -54,14 +54,18 @@ impl Journal {
         self.open.push(OpenBatch { epoch: self.epoch, end, events, after });
     }
 
-    /// Returns the events of the batches that are committed now. `is_committed` gets the epoch and the end of a batch.
-    pub fn commit(&mut self, is_committed: impl Fn(i32, Offset) -> bool) -> Vec<Event> {
+    /// Returns the events and the end of the batches that are committed now. `is_committed` gets the epoch and the end of a batch.
+    pub fn commit(
+        &mut self,
+        is_committed: impl Fn(i32, Offset) -> bool,
+    ) -> (Vec<Event>, Option<Offset>) {
         let count = self.open.iter().take_while(|it| is_committed(it.epoch, it.end)).count();
+        let end = self.open[..count].last().map(|batch| batch.end);
         let mut events = Vec::new();
         for batch in self.open.drain(..count) {
             events.extend(batch.events);
             self.committed = batch.after;
         }
-        events
+        (events, end)
     }
 }

@@ -302,8 +302,8 @@ fn a_decision_counts_when_it_is_committed_and_never_if_the_next_leader_lacks_it(
     for end in 1..=3 {
         journal.append(Offset(end), |_| vec![decision(end)]);
     }
-    assert_eq!(journal.commit(|_, end| end <= Offset(1)), [decision(1)]);
+    assert_eq!(journal.commit(|_, end| end <= Offset(1)).0, [decision(1)]);
     assert!(journal.goes_on(1, Offset(2)));
     assert!(!journal.goes_on(0, Offset(0)));
-    assert_eq!(journal.commit(|_, _| true), [decision(2)]);
+    assert_eq!(journal.commit(|_, _| true).0, [decision(2)]);
 }

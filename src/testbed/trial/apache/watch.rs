@@ -364,13 +364,13 @@ impl Watch {
     /// Records the decisions in the partitions of this leader that all of the ISR has fetched.
     fn commit(&self) {
         let least = self.defaults.topic_defaults.min_insync_replicas as usize;
-        let mut events = Vec::new();
+        let mut committed = Vec::new();
         for (partition, journal) in self.decisions.lock().iter_mut() {
             let leader = self.metadata.leader_in(partition, journal.epoch);
             if leader.as_ref() != Some(&self.node) {
                 continue;
             }
-            events.extend(journal.commit(|epoch, end| {
+            let (events, end) = journal.commit(|epoch, end| {
                 let followers =
                     names_of(self.metadata.isr(partition).into_iter().filter(|id| *id != self.id));
                 let is_enough = self.metadata.has_min_isr(partition, least);
@@ -380,9 +380,14 @@ impl Watch {
                         && seen.end >= end
                         && fetched.all(|it| it.is_some_and(|it| it.0 >= end && it.1 >= epoch))
                 })
-            }));
+            });
+            committed.extend(end.map(|end| (partition.clone(), end, events)));
         }
-        events.into_iter().for_each(|event| self.record(event));
+        for (partition, end, events) in committed {
+            // The leader tells its followers only when it answers their next Fetch, which may wait.
+            self.show(&partition, end.max(self.with(&partition, |seen| seen.high_watermark)));
+            events.into_iter().for_each(|event| self.record(event));
+        }
     }
 }
 

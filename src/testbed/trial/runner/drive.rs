@@ -398,7 +398,7 @@ impl Drive {
                 });
             }
         }
-        for (group, state) in self.progress.group_states() {
+        for (group, state) in self.progress.group_states(&self.machines) {
             self.record(FinalEvent::Group { group, state: state.into() });
         }
     }

@@ -226,20 +226,26 @@ impl Progress {
             if let Some(member) = members.iter().find(|member| machines.is_leaving(member)) {
                 return Some(format!("{member} is on its way out of {name}"));
             }
-            // librdkafka does not join while none of its topics exists.
-            let joins =
-                plan.client != ClientLibrary::Librdkafka || account.has_topics(name, &self.plan);
-            let outside = members.iter().find(|member| {
-                let joined = account.consumers.get(member.as_str()).and_then(|c| c.joined);
-                joins && machines.is_up(member) && joined != Some(group.generation)
-            });
-            match outside {
+            match self.outsider(&account, name, machines) {
                 Some(member) => {
                     Some(format!("{member} is not in {name}'s generation {}", group.generation))
                 }
                 None if group.rebalancing => Some(format!("{name} is {}", group.state())),
                 None => None,
             }
+        })
+    }
+
+    /// Returns a member that runs, and is not in its group's generation.
+    fn outsider(&self, account: &Account, name: &str, machines: &Machines) -> Option<&String> {
+        let plan = self.plan.groups.get(name)?;
+        let generation = account.groups.get(name)?.generation;
+        // librdkafka does not join while none of its topics exists.
+        let joins =
+            plan.client != ClientLibrary::Librdkafka || account.has_topics(name, &self.plan);
+        plan.members.iter().find(|member| {
+            let joined = account.consumers.get(member.as_str()).and_then(|c| c.joined);
+            joins && machines.is_up(member) && joined != Some(generation)
         })
     }
 
@@ -259,9 +265,16 @@ impl Progress {
     }
 
     /// Returns each group's state by Kafka's name, from its coordinator's events.
-    pub(crate) fn group_states(&self) -> Vec<(Arc<str>, &'static str)> {
+    pub(crate) fn group_states(&self, machines: &Machines) -> Vec<(Arc<str>, &'static str)> {
         let account = self.account.lock();
-        account.groups.iter().map(|(name, group)| (name.clone(), group.state())).collect()
+        let states = account.groups.iter().map(|(name, group)| {
+            // Apache Kafka writes a classic group only when its rebalance is over.
+            let is_hidden = self.plan.run.apache_kafka.is_some()
+                && !group.rebalancing
+                && self.outsider(&account, name, machines).is_some();
+            (name.clone(), if is_hidden { "Unknown" } else { group.state() })
+        });
+        states.collect()
     }
 }
 
