@@ -1,5 +1,6 @@
 //! `cargo bench --bench museum`: runs the lines of `scenarios/historical/README.md` that show a bug in a release of Apache
 //! Kafka, and each again in the release that mended it. It needs Java and Maven, which brings six releases.
+#![allow(clippy::disallowed_methods, reason = "a real page, and real processes")]
 
 use std::{
     fs, io,
