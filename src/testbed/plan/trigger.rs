@@ -175,7 +175,7 @@ pub enum EventName {
     MemberRemoved,
     /// A coordinator began a rebalance.
     RebalanceStarted,
-    /// A rebalance made a step: all members have joined, or a group of KIP-848 came closer to its assignment.
+    /// A group of KIP-848 came closer to its assignment. Classic groups have only `rebalance-started` and `rebalanced`.
     Rebalancing,
     /// A coordinator accepted offsets, and has not answered yet.
     OffsetsAccepted,
