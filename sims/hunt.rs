@@ -4,7 +4,7 @@ use std::{io::Write, ops::ControlFlow};
 
 use retrial::testbed::scenario::to_toml;
 use retrial_campaign::{Campaign, campaigns};
-use retrial_hunt::{Found, Ground, Hunt, Shard, Summary, shrink};
+use retrial_hunt::{FoundAnomaly, Ground, Hunt, Shard, Summary, shrink};
 
 use crate::seeds::seeds;
 
@@ -50,7 +50,7 @@ pub fn judge(name: &str, summary: &Summary, count: u64) {
 
 /// Returns the shrunk plan as a scenario file. It first prints the find and stores its plan, because shrinking may take
 /// minutes. Test runners do not capture this.
-fn smallest_plan(hunt: &Hunt, found: &Found) -> String {
+fn smallest_plan(hunt: &Hunt, found: &FoundAnomaly) -> String {
     let Some(trial) = hunt.repeat(found).filter(|_| found.find.anomaly.can_be_shrunk()) else {
         return "# This find cannot be shrunk.".to_owned();
     };
@@ -63,7 +63,7 @@ fn smallest_plan(hunt: &Hunt, found: &Found) -> String {
 }
 
 /// Returns the report of a failure; its last line is the command that repeats it.
-fn tell(campaign: &Campaign, summary: &Summary, first: &Found, smallest: &str) -> String {
+fn tell(campaign: &Campaign, summary: &Summary, first: &FoundAnomaly, smallest: &str) -> String {
     let all =
         summary.found.iter().map(|it| format!("  seeds {:?}: {}\n", it.seeds, it.find.anomaly));
     format!(

@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context, bail};
 use retrial_campaign::{campaigns, entries, wide_campaigns};
-use retrial_hunt::{Anomaly, Found, Ground, Hunt, Summary};
+use retrial_hunt::{Anomaly, FoundAnomaly, Ground, Hunt, Summary};
 use retrial_report::quoted;
 use tokio::signal::unix::SignalKind;
 
@@ -16,7 +16,7 @@ use super::{
     args,
     exit::Exit,
     interrupt::Interrupt,
-    journal::Journal,
+    journal::HuntJournal,
     progress::LiveLine,
     run, scenarios,
     shrink::{json_line, shrink_to_file, sizes},
@@ -36,7 +36,7 @@ pub(super) fn hunt(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<E
         return Ok(Exit::AsExpected);
     }
     if !args.merge.is_empty() {
-        let journal = Journal::merged(&args.merge)?;
+        let journal = HuntJournal::merged(&args.merge)?;
         return tell(&journal, args, streams);
     }
     let hunt = Hunt {
@@ -45,7 +45,7 @@ pub(super) fn hunt(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<E
         shard: args.shard,
         variations: args.variations,
     };
-    let mut journal = Journal::open(args.out.as_deref(), command(args), &hunt)?;
+    let mut journal = HuntJournal::open(args.out.as_deref(), command(args), &hunt)?;
     let is_interrupted = search(args, &hunt, &mut journal, streams)?;
     journal.save()?;
     let exit = tell(&journal, args, streams)?;
@@ -115,7 +115,7 @@ fn command(args: &args::Hunt) -> String {
 fn search(
     args: &args::Hunt,
     hunt: &Hunt,
-    journal: &mut Journal,
+    journal: &mut HuntJournal,
     streams: &mut Streams,
 ) -> anyhow::Result<bool> {
     let interrupt = match streams.audience {
@@ -167,7 +167,7 @@ fn totals(summary: &Summary) -> String {
 }
 
 /// Prints the summary, and returns the exit of its worst find.
-fn tell(journal: &Journal, args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Exit> {
+fn tell(journal: &HuntJournal, args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Exit> {
     let summary = &journal.summary;
     if summary.seeds == 0 {
         bail!("no seed has run: this shard has none of the range");
@@ -190,7 +190,7 @@ fn tell(journal: &Journal, args: &args::Hunt, streams: &mut Streams) -> anyhow::
     text.push_str(&format!("build: {}\n", journal.build));
     for found in &summary.found {
         let seeds: Vec<String> = found.seeds.iter().map(u64::to_string).collect();
-        let Found { ground, count, find, .. } = found;
+        let FoundAnomaly { ground, count, find, .. } = found;
         text.push_str(&format!(
             "\n✗ {find}\n  in {ground}, seeds: {count} ({})\n",
             seeds.join(", ")
@@ -217,7 +217,7 @@ fn reached(summary: &Summary, all: bool) -> String {
     text
 }
 
-fn reproduce(journal: &Journal, found: &Found) -> String {
+fn reproduce(journal: &HuntJournal, found: &FoundAnomaly) -> String {
     format!("retrial hunt {} --seeds {} {}", quoted(&found.ground), found.seeds[0], journal.options)
 }
 
@@ -225,8 +225,8 @@ fn reproduce(journal: &Journal, found: &Found) -> String {
 fn keep(
     args: &args::Hunt,
     hunt: &Hunt,
-    journal: &Journal,
-    found: &Found,
+    journal: &HuntJournal,
+    found: &FoundAnomaly,
     streams: &mut Streams,
 ) -> anyhow::Result<()> {
     if args.no_shrink || !found.find.anomaly.can_be_shrunk() {

@@ -17,7 +17,7 @@ use super::scenarios;
 const LARGEST: u64 = 64 << 20;
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct Journal {
+pub(super) struct HuntJournal {
     /// The release and a hash of this program. A seed means nothing without them.
     pub build: String,
     grounds: Vec<String>,
@@ -30,11 +30,15 @@ pub(super) struct Journal {
     file: Option<PathBuf>,
 }
 
-impl Journal {
+impl HuntJournal {
     /// Returns the journal that this hunt has in the folder, or a new one.
-    pub fn open(folder: Option<&Path>, options: String, hunt: &Hunt) -> anyhow::Result<Journal> {
+    pub fn open(
+        folder: Option<&Path>,
+        options: String,
+        hunt: &Hunt,
+    ) -> anyhow::Result<HuntJournal> {
         let Shard { index, count } = hunt.shard;
-        let mut journal = Journal {
+        let mut journal = HuntJournal {
             build: build()?,
             grounds: hunt.grounds.iter().map(describe).collect(),
             options,
@@ -48,7 +52,7 @@ impl Journal {
                 .with_context(|| format!("failed to make {}", folder.display()))?;
         }
         if let Some(file) = journal.file.as_deref().filter(|file| file.exists()) {
-            let earlier = Journal::read(file)?;
+            let earlier = HuntJournal::read(file)?;
             journal.fits(&earlier, file).context("choose another folder for --out")?;
             ensure!(
                 hunt.has_seeds(earlier.summary.seeds),
@@ -60,17 +64,18 @@ impl Journal {
         Ok(journal)
     }
 
-    fn read(file: &Path) -> anyhow::Result<Journal> {
+    fn read(file: &Path) -> anyhow::Result<HuntJournal> {
         let bytes = scenarios::read(file, LARGEST)?;
-        let journal = serde_json::from_slice::<Journal>(&bytes).ok();
-        let is_whole = |it: &Journal| it.summary.found.iter().all(|found| !found.seeds.is_empty());
+        let journal = serde_json::from_slice::<HuntJournal>(&bytes).ok();
+        let is_whole =
+            |it: &HuntJournal| it.summary.found.iter().all(|found| !found.seeds.is_empty());
         journal
             .filter(is_whole)
             .with_context(|| format!("{} is no journal of a hunt", file.display()))
     }
 
     /// Fails if a seed means something else in the other journal.
-    fn fits(&self, other: &Journal, file: &Path) -> anyhow::Result<()> {
+    fn fits(&self, other: &HuntJournal, file: &Path) -> anyhow::Result<()> {
         let [own, theirs] = [self, other].map(|it| {
             format!(
                 "{} {} from seed {}, by {}",
@@ -97,10 +102,10 @@ impl Journal {
     }
 
     /// Returns the sum of all shards of one hunt.
-    pub fn merged(files: &[PathBuf]) -> anyhow::Result<Journal> {
-        let mut sum = Journal::read(&files[0])?;
+    pub fn merged(files: &[PathBuf]) -> anyhow::Result<HuntJournal> {
+        let mut sum = HuntJournal::read(&files[0])?;
         for file in &files[1..] {
-            let other = Journal::read(file)?;
+            let other = HuntJournal::read(file)?;
             sum.fits(&other, file)?;
             sum.shards.extend(other.shards);
             sum.summary.merge(other.summary);

@@ -6,8 +6,10 @@ use super::{Breach, Source, assert_none, everywhere};
 const FILE_LINES: usize = 700;
 
 /// Names of types that do not say of what.
-const VAGUE: [&str; 9] =
-    ["State", "Stage", "Facts", "Reached", "Teller", "Beat", "Deed", "Instead", "Settled"];
+const VAGUE: [&str; 11] = [
+    "Found", "Journal", "State", "Stage", "Facts", "Reached", "Teller", "Beat", "Deed", "Instead",
+    "Settled",
+];
 
 fn docs_rule(source: &Source) -> Vec<Breach> {
     let documented = source.text.starts_with("//! ");

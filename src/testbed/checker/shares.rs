@@ -43,9 +43,9 @@ type Chain<'a> = (&'a TopicPartition, Cause, Vec<EventId>);
 
 /// Records that break a guarantee. Those of one partition with the same chain of events share a violation.
 #[derive(Default)]
-struct Found<'a>(SortedMap<Chain<'a>, (Reason, Vec<Offset>)>);
+struct BrokenRecords<'a>(SortedMap<Chain<'a>, (Reason, Vec<Offset>)>);
 
-impl<'a> Found<'a> {
+impl<'a> BrokenRecords<'a> {
     fn add(&mut self, partition: &'a TopicPartition, offset: Offset, reason: Reason) {
         let key = (partition, reason.cause, reason.why.iter().map(|it| it.event).collect());
         self.0.entry(key).or_insert((reason, Vec::new())).1.push(offset);
@@ -73,7 +73,7 @@ impl Queue<'_, '_> {
     ) -> Verdict {
         let index = self.index;
         let mut examined = 0;
-        let mut found = Found::default();
+        let mut found = BrokenRecords::default();
         for (partition, entries) in index.ledgers.group(self.group).into_iter().flatten() {
             for (offset, entry) in
                 entries.iter().flat_map(|(at, here)| here.iter().map(move |it| (*at, it)))
@@ -98,7 +98,7 @@ impl Queue<'_, '_> {
 
     pub(super) fn at_least_once(&self, done: fn(&Entry) -> &[EventId], verb: &str) -> Verdict {
         let mut examined = 0;
-        let mut found = Found::default();
+        let mut found = BrokenRecords::default();
         for record in owed::to_group(self.index, self.group) {
             examined += 1;
             let Acked { partition, offset, record: id, .. } = *record.acked;
@@ -134,7 +134,7 @@ impl Queue<'_, '_> {
     }
 
     fn one_holder(&self) -> Verdict {
-        let mut found = Found::default();
+        let mut found = BrokenRecords::default();
         for ((partition, offset), holds) in &self.holds {
             for (number, hold) in holds.iter().enumerate() {
                 let load = hold.load.map(|it| it.id);
@@ -153,7 +153,7 @@ impl Queue<'_, '_> {
 
     fn acknowledged_is_final(&self) -> Verdict {
         let mut examined = 0;
-        let mut found = Found::default();
+        let mut found = BrokenRecords::default();
         for ((partition, offset), finals) in &self.finals {
             let Some((told, ..)) = finals.iter().find(|(.., outcome)| **outcome == Outcome::Ok)
             else {
@@ -191,7 +191,7 @@ impl Queue<'_, '_> {
     fn processed_in_order(&self) -> Verdict {
         let mut seen = HashSet::default();
         let mut furthest: SortedMap<&TopicPartition, (Offset, &Event)> = SortedMap::new();
-        let mut found = Found::default();
+        let mut found = BrokenRecords::default();
         for event in &self.index.history.events {
             let Some(ProgramEvent::Processed { partition, offset, .. }) = event.kind.program()
             else {

@@ -30,4 +30,4 @@ pub use futures::{Curve, futures};
 pub use ground::Ground;
 pub use search::{Hunt, Shard};
 pub use shrink::{Shrunk, shrink};
-pub use summary::{Found, Summary};
+pub use summary::{FoundAnomaly, Summary};

@@ -20,7 +20,7 @@ use retrial_trial::run_trial;
 
 use crate::anomaly::{unexpected, without_numbers};
 use crate::rare::{Memory, States, rarest, window_before};
-use crate::{Find, Found, Ground, Summary, onto_events::onto_event};
+use crate::{Find, FoundAnomaly, Ground, Summary, onto_events::onto_event};
 
 /// A variation that reaches something new earns another one, up to so many times the number that was asked for.
 const MOST_EARNED: u32 = 3;
@@ -252,7 +252,7 @@ impl Hunt {
     }
 
     /// Runs the trial with this find again; `None` if none of the seed's trials has it.
-    pub fn repeat(&self, found: &Found) -> Option<Trial> {
+    pub fn repeat(&self, found: &FoundAnomaly) -> Option<Trial> {
         let ground = self.grounds.iter().find(|ground| ground.name == found.ground)?;
         let Examined { trial, finds, .. } =
             self.trials(ground, *found.seeds.first()?, &Memory::default()).ok()?.pop()?;
@@ -279,7 +279,7 @@ fn sum(ground: &Ground, seed: u64, trials: &[Examined]) -> Summary {
     }
     finds.extend(Find::of_repetition(last, || run_trial(&last.plan, None, last.seed)));
     for find in finds {
-        let found = Found { ground: ground.name.clone(), count: 1, seeds: vec![seed], find };
+        let found = FoundAnomaly { ground: ground.name.clone(), count: 1, seeds: vec![seed], find };
         summary.merge(Summary { found: vec![found], ..Summary::default() });
     }
     summary

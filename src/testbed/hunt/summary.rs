@@ -29,12 +29,12 @@ pub struct Summary {
     /// How often each could not be judged, by the reason.
     pub unknown: BTreeMap<Guarantee, BTreeMap<String, u64>>,
     /// Each anomaly of each ground, in their order.
-    pub found: Vec<Found>,
+    pub found: Vec<FoundAnomaly>,
 }
 
 /// An anomaly, and the seeds of one ground that show it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Found {
+pub struct FoundAnomaly {
     /// The name of the ground.
     pub ground: String,
     /// How many seeds show it.
@@ -79,12 +79,12 @@ fn add<K: Ord>(counts: &mut BTreeMap<K, u64>, more: BTreeMap<K, u64>) {
     }
 }
 
-impl Found {
+impl FoundAnomaly {
     fn key(&self) -> (&Anomaly, &str) {
         (&self.find.anomaly, &self.ground)
     }
 
-    fn merge(&mut self, other: Found) {
+    fn merge(&mut self, other: FoundAnomaly) {
         if other.seeds < self.seeds {
             self.find = other.find;
         }

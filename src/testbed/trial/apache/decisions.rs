@@ -12,11 +12,11 @@ use retrial_types::{Offset, SortedMap, TopicPartition};
 use super::coordinators::Coordinator;
 
 /// The partitions of `__consumer_offsets` and `__transaction_state`, whichever node leads them.
-pub type Decisions = Arc<Lock<SortedMap<TopicPartition, Journal>>>;
+pub type Decisions = Arc<Lock<SortedMap<TopicPartition, PartitionDecisions>>>;
 
 /// The decisions in one partition.
 #[derive(Default)]
-pub struct Journal {
+pub struct PartitionDecisions {
     /// The epoch of its newest leader.
     pub epoch: i32,
     committed: Coordinator,
@@ -31,7 +31,7 @@ struct OpenBatch {
     after: Coordinator,
 }
 
-impl Journal {
+impl PartitionDecisions {
     /// Returns the state that the leader's log has.
     pub fn latest(&self) -> &Coordinator {
         self.open.last().map_or(&self.committed, |batch| &batch.after)

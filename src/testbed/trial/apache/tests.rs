@@ -23,7 +23,7 @@ use retrial_sim::{MachineOptions, World, WorldOptions};
 use retrial_types::{LeaderEpoch, Offset, Timestamp, TopicPartition};
 
 use super::{
-    decisions::Journal,
+    decisions::PartitionDecisions,
     logs::{Cleaned, Logs, News},
     metadata::Metadata,
     requests::{Requests, Shown},
@@ -297,7 +297,7 @@ fn metadata_is_committed_when_a_majority_has_the_same_batch_of_the_newest_epoch(
 
 #[test]
 fn a_decision_counts_when_it_is_committed_and_never_if_the_next_leader_lacks_it() {
-    let mut journal = Journal::default();
+    let mut journal = PartitionDecisions::default();
     let decision = |upto| Event::Broker(BrokerEvent::MetadataApplied { upto: Offset(upto) });
     for end in 1..=3 {
         journal.append(Offset(end), |_| vec![decision(end)]);
