@@ -171,7 +171,7 @@ pub(super) struct Hunt {
     #[arg(long)]
     pub reached: bool,
 
-    /// Only list the finds
+    /// Do not shrink the finds. Their plans are written only with --out
     #[arg(long)]
     pub no_shrink: bool,
 

@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context, bail};
 use retrial_campaign::{campaigns, entries, wide_campaigns};
-use retrial_hunt::{Anomaly, FoundAnomaly, Ground, Hunt, Summary};
+use retrial_hunt::{Anomaly, FoundAnomaly, Ground, Hunt, Shrunk, Summary};
 use retrial_report::quoted;
 use tokio::signal::unix::SignalKind;
 
@@ -229,7 +229,7 @@ fn keep(
     found: &FoundAnomaly,
     streams: &mut Streams,
 ) -> anyhow::Result<()> {
-    if args.no_shrink || !found.find.anomaly.can_be_shrunk() {
+    if (args.no_shrink && args.out.is_none()) || !found.find.anomaly.can_be_shrunk() {
         return Ok(());
     }
     let again = reproduce(journal, found);
@@ -249,11 +249,19 @@ fn keep(
     let file = beside.or(args.out.as_deref()).unwrap_or(Path::new("")).join(name);
     let origin = format!("Found by {}: {again}", journal.build);
     let before = sizes(&trial);
-    let shrunk =
-        shrink_to_file(trial, found.find.clone(), &origin, &file, threads(args.jobs), streams)?;
+    let find = found.find.clone();
+    let shrunk = if args.no_shrink {
+        let whole = Shrunk { trial, find, trials: 0 };
+        scenarios::write(&file, &whole.to_file(&origin))?;
+        whole
+    } else {
+        shrink_to_file(trial, find, &origin, &file, threads(args.jobs), streams)?
+    };
     let file = file.display().to_string();
     streams.print(&if args.json {
         json_line(&shrunk, &file)
+    } else if args.no_shrink {
+        format!("\n{}\n  retrial run {}\n", found.find.anomaly, quoted(&file))
     } else {
         let after = sizes(&shrunk.trial);
         format!(

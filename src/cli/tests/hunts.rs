@@ -95,3 +95,13 @@ fn a_comparison_of_a_campaign_needs_seeds_and_tells_what_it_leaves_out() {
         retrial(&["compare", "hw-truncation-loss", "--seeds", "0..3", "--kafka", "4.4.0"]);
     assert_has(&err, &["left out, trials: 3. Apache Kafka cannot switch"]);
 }
+
+#[test]
+fn a_find_that_is_not_shrunk_is_written_as_it_is() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path().to_str().unwrap();
+    let (_, out, _) = retrial(&["hunt", "acks1-failover", "--no-shrink", "--out", folder]);
+    assert!(!out.contains("  from  "), "{out}");
+    let file = out.split("retrial run ").nth(1).unwrap().lines().next().unwrap();
+    assert_has(&retrial(&["run", file]).1, &["violated"]);
+}
