@@ -82,7 +82,7 @@ fn section(header: &str, mut table: Table, text: &mut String) {
     if !table.is_empty() {
         text.push_str(&format!("\n[{header}]\n"));
         if header.ends_with(".config") {
-            table.keys().for_each(|name| text.push_str(&setting(name, &table)));
+            table.keys().for_each(|name| text.push_str(&format!("{}\n", setting(name, &table))));
         } else {
             lines(table, text);
         }
@@ -106,7 +106,7 @@ fn lines(table: Table, text: &mut String) {
         match value {
             Value::Table(config) if key == "config" => {
                 config.keys().for_each(|name| {
-                    text.push_str(&format!("config.{}", setting(name, &config)));
+                    text.push_str(&format!("config.{}\n", setting(name, &config)));
                 });
             }
             value => line(&key, &value, text),
@@ -118,7 +118,7 @@ fn line(key: &str, value: &Value, text: &mut String) {
     text.push_str(&format!("{} = {}\n", bare(key), in_line(value)));
 }
 
-/// Returns the line of a setting. A number, true or false has no quotes if it reads back as the same text.
+/// Returns `name = value` for a setting. A number, true or false has no quotes if it reads back as the same text.
 fn setting(name: &str, config: &Table) -> String {
     let value = &config[name];
     // TOML reads dots as tables, so a name that continues another one needs quotes.
@@ -127,17 +127,25 @@ fn setting(name: &str, config: &Table) -> String {
     let written = value.as_str().unwrap_or_default();
     let number = written.parse::<i64>().is_ok_and(|number| number.to_string() == written);
     match number || written == "true" || written == "false" {
-        true => format!("{name} = {written}\n"),
-        false => format!("{name} = {value}\n"),
+        true => format!("{name} = {written}"),
+        false => format!("{name} = {value}"),
     }
 }
 
 fn in_line(value: &Value) -> String {
     match value {
         Value::Table(table) => {
-            let all =
-                table.iter().map(|(key, value)| format!("{} = {}", bare(key), in_line(value)));
-            let all: Vec<_> = all.collect();
+            let mut all = Vec::new();
+            for (key, value) in table {
+                match value {
+                    Value::Table(config) if key == "config" => {
+                        all.extend(
+                            config.keys().map(|name| format!("config.{}", setting(name, config))),
+                        );
+                    }
+                    value => all.push(format!("{} = {}", bare(key), in_line(value))),
+                }
+            }
             format!("{{ {} }}", all.join(", "))
         }
         Value::Array(list) => {
