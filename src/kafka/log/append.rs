@@ -181,6 +181,18 @@ impl Log {
         Ok(Some((first, last)))
     }
 
+    /// Returns the base of the first fetched batch, if this log is empty and starts within it. DeleteRecords may put a leader's
+    /// log start there, and a follower then has to start at the base (KAFKA-6975).
+    pub fn base_before_start(&self, records: &[u8]) -> Option<Offset> {
+        if self.start != self.end || starts_with_partial(records) {
+            return None;
+        }
+        let first = BatchHeader::parse(records).ok()?;
+        check_crc(&first, records).ok()?;
+        let is_around = first.base_offset < self.end && self.end <= first.last_offset();
+        (is_around && first.base_offset >= Offset(0)).then_some(first.base_offset)
+    }
+
     /// Adds a batch of the active segment to the producers' state, and to the index if it ends an aborted transaction.
     fn update_producers(
         &mut self,

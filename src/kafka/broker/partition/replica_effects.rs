@@ -201,9 +201,18 @@ impl PartitionState {
         fetched: &[u8],
         after: &mut Actions,
     ) -> ControlFlow<()> {
+        let is_closed = partition.shared.context.shutdown.is_stopping() || partition.is_retired();
+        if fetched.is_empty() || is_closed {
+            return ControlFlow::Continue(());
+        }
+        let now = partition.shared.context.wall_time();
+        if let Some(base) = self.log.base_before_start(fetched) {
+            reached!("follower: starts again at the batch around its leader's log start");
+            self.truncate(partition, after, |log| log.truncate_fully_and_start_at(base, now))?;
+        }
         let end = self.log.end_offset();
-        match self.append_fetched(partition, fetched) {
-            Ok(()) => {
+        match self.log.append_as_follower(fetched, now) {
+            Ok(_) => {
                 if self.log.end_offset() != end {
                     self.report_fetched(partition, fetched, after);
                 }
@@ -223,19 +232,6 @@ impl PartitionState {
         for change in replicated(fetched) {
             self.report_log(partition, change, after);
         }
-    }
-
-    /// Appends the records, unless the log is closed or about to be.
-    fn append_fetched(&mut self, partition: &Partition, fetched: &[u8]) -> Result<(), AppendError> {
-        if fetched.is_empty()
-            || partition.shared.context.shutdown.is_stopping()
-            || partition.is_retired()
-        {
-            return Ok(());
-        }
-        let appended: Result<Option<(Offset, Offset)>, AppendError> =
-            Log::append_as_follower(&mut self.log, fetched, partition.shared.context.wall_time());
-        appended.map(drop)
     }
 }
 

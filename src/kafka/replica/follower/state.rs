@@ -178,7 +178,9 @@ impl Follower {
                 if high_watermark != log.high_watermark() {
                     effects.push(Effect::SetHighWatermark(high_watermark));
                 }
-                if log_start > log.start_offset() {
+                // An empty log begins again at the base of a batch around its start.
+                let may_fall = log.start_offset() == log.end_offset() && log_start > Offset(0);
+                if log_start > log.start_offset() || may_fall {
                     effects.push(Effect::RaiseLogStart(log_start));
                 }
             }

@@ -147,6 +147,7 @@ fn a_follower_below_the_leaders_log_start_truncates_fully() {
             b0: low watermark moved
             b2 is told: nothing with high watermark 2
             b2: appends nothing
+            b2: log starts at 2
         logs
             b0 2:  |
             b1 2:  |

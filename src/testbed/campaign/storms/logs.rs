@@ -120,6 +120,15 @@ fn delete_records(plan: &mut Plan, rng: &mut TestRng) {
         };
         add_step(plan, at, Action::DeleteRecords { partition: first_partition(), before });
     }
+    // A follower comes back to a log that starts within a batch.
+    if !deletes_all {
+        plan.producers[0].config.extend(config(&[("linger.ms", "400")]));
+        let node = NodeRef::Name(format!("b{}", rng.random_range(1..=3)));
+        let before = SeekTo::Offset(rng.random_range(6..12));
+        add_step(plan, 500, Action::Stop { node: node.clone() });
+        add_step(plan, 1_900, Action::DeleteRecords { partition: first_partition(), before });
+        add_step(plan, 2_100, Action::Restart { node });
+    }
 }
 
 /// Deletes the topic and makes it again, while one broker is down or hears nothing from the controller.
