@@ -310,8 +310,15 @@ impl Batches {
             self.accumulator.reenqueue(sent.id, now);
             return;
         }
-        // After the last attempt the batch may have been appended, so a gap is not certain.
-        let gap = if attempts_left { SequenceGap::Left } else { SequenceGap::Undecided };
+        // After the last attempt the batch may have been appended, so a gap is not certain. Java forgets that the same holds
+        // after `delivery.timeout.ms`, and gives the numbers to the transaction's next batch (KAFKA-14397).
+        let may_be_in_log =
+            !in_time && batch.maybe_appended && self.config.transactional_id.is_some();
+        if let Some(idempotence) = self.idempotence.as_mut().filter(|_| may_be_in_log) {
+            idempotence.mark_unresolved(batch);
+        }
+        let is_gap = attempts_left && !may_be_in_log;
+        let gap = if is_gap { SequenceGap::Left } else { SequenceGap::Undecided };
         let failure = match (&cause, error) {
             (AttemptFailure::TimedOut, _) => {
                 ClientError::Timeout("request.timeout.ms has passed".into())
