@@ -109,10 +109,19 @@ fn run_scenarios(directory: &Path, seeds: &str) -> Result<(), String> {
 /// This is also the test of `thread-switches`: one variant shows that the race needs them.
 #[test]
 fn a_commit_of_the_java_producer_overtakes_its_last_record() {
+    run_found("commit-overtakes", "1..=2");
+}
+
+#[test]
+fn the_java_producer_uses_a_sequence_number_twice() {
+    run_found("sequence-reused", "1..=1");
+}
+
+fn run_found(folder: &str, seeds: &str) {
     let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/found");
-    let found = Example { folder: "commit-overtakes".into(), command: "mvn -q package".into() };
+    let found = Example { folder: folder.into(), command: "mvn -q package".into() };
     let Some(directory) = or_skip(&found.folder, prepare(&home, &found)) else { return };
-    run_scenarios(&directory, "1..=2").unwrap_or_else(|told| panic!("\n{told}"));
+    run_scenarios(&directory, seeds).unwrap_or_else(|told| panic!("\n{told}"));
 }
 
 #[test]

@@ -18,6 +18,8 @@ pub enum BrokerEvent {
     StorageFailed { error: Arc<str> },
     /// The machine voted for a controller of that quorum epoch.
     Voted { epoch: i32, candidate: NodeName },
+    /// A node starts in this epoch of the quorum. `chosen` is the leader that it knows, or else its candidate.
+    ElectionRead { epoch: i32, chosen: Option<NodeName> },
     /// The broker has applied the metadata before `upto`.
     MetadataApplied { upto: Offset },
 }

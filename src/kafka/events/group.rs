@@ -21,6 +21,15 @@ impl From<(TopicPartition, Offset)> for OffsetReach {
     }
 }
 
+/// The offsets of a group that a coordinator has read from its log.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub struct LoadedOffsets {
+    /// The offsets that are in force.
+    pub committed: Vec<OffsetReach>,
+    /// The ids of the producers that have offsets in an open transaction.
+    pub open: Vec<i64>,
+}
+
 /// `member` is a member's id in the group, and `client` the machine from which it joined.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
@@ -50,6 +59,8 @@ pub enum GroupChange {
     Loaded {
         generation: i32,
         members: Vec<Arc<str>>,
+        /// Apache Kafka does not show them.
+        offsets: Option<Box<LoadedOffsets>>,
     },
     /// The coordinator accepted a commit.
     OffsetsCommitted {

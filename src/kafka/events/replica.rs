@@ -38,6 +38,8 @@ pub enum ReplicaChange {
     IsrChangeAsked {
         joining: Vec<NodeName>,
         leaving: Vec<NodeName>,
+        /// The epoch of the partition that the leader knows.
+        partition_epoch: i32,
     },
     IsrChangeRefused,
     /// A leader received the ISR that the controller decided.

@@ -1,15 +1,13 @@
 //! Checks that each offset shows the same record to all clients.
 
-use retrial_history::{
-    ClientEvent, Event, EventId, EventKind, FinalEvent, GroupChange, OffsetReach, Outcome,
-    ProgramEvent, RecordId,
-};
+use retrial_history::{Event, EventId, EventKind, FinalEvent, Outcome, ProgramEvent, RecordId};
 use retrial_plan::RecordAt;
-use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
+use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
-use super::causes::{Reason, why_commit_lost, why_vanished};
+use super::causes::{Reason, why_vanished};
 use super::index::Index;
+use super::positions::commits_forgotten;
 use super::verdict::{Breaches, Verdict, Violation, at};
 
 /// Checks that acks, deliveries and the final log agree on what each offset of the topic holds. Each group's committed
@@ -77,56 +75,4 @@ fn replaced(
         .of([place.clone()])
         .because(since, format!("{place} is {first}"))
         .because(then, format!("{place} is {second}"))
-}
-
-/// Returns violations for committed offsets that are not the last ones accepted. A commit that failed for its member
-/// may still stand, because its coordinator may have appended it and been replaced before it could answer.
-fn commits_forgotten(index: &Index<'_>, of: &str) -> Vec<Violation> {
-    let mut accepted: SortedMap<(&str, &TopicPartition), (Offset, EventId)> = SortedMap::new();
-    let mut open: SortedSet<(&str, &TopicPartition, Offset)> = SortedSet::new();
-    let mut violations = Vec::new();
-    for event in &index.history.events {
-        match event.kind.client() {
-            Some(ClientEvent::CommitInvoked { offsets, .. }) => {
-                let group = index.group_of(&event.node).unwrap_or_default();
-                open.extend(offsets.iter().map(|it| (group, &it.partition, it.offset)));
-            }
-            Some(ClientEvent::CommitEnded { offsets, outcome: Outcome::Ok, .. }) => {
-                let group = index.group_of(&event.node).unwrap_or_default();
-                for OffsetReach { partition, offset } in offsets {
-                    open.remove(&(group, partition, *offset));
-                }
-            }
-            _ => {}
-        }
-        match event.kind.group() {
-            Some((group, GroupChange::OffsetsCommitted { offsets, .. }))
-                if index.overtaken.contains(&event.id) =>
-            {
-                open.extend(offsets.iter().map(|it| (&**group, &it.partition, it.offset)));
-            }
-            Some((group, GroupChange::OffsetsCommitted { offsets, .. })) => {
-                for OffsetReach { partition, offset } in offsets {
-                    accepted.insert((group, partition), (*offset, event.id));
-                }
-            }
-            _ => {}
-        }
-        if let Some(FinalEvent::Committed { group, partition, offset }) = event.kind.final_event() {
-            let Some((last, since)) = accepted.get(&(&**group, partition)) else { continue };
-            let is_open = offset.is_some_and(|it| open.contains(&(&**group, partition, it)));
-            if !Index::is_of(partition, of) || *offset == Some(*last) || is_open {
-                continue;
-            }
-            let now = offset.map_or_else(|| "nothing".into(), |offset| offset.to_string());
-            let what = format!("{group} committed offset {last} of {partition}, but {now} is left");
-            let reason = why_commit_lost(index, group, partition, *since, event.id);
-            let violation = Violation::new("lost-commit", what, reason)
-                .of([at(partition, *last)])
-                .because(*since, format!("{group}'s commit of offset {last} was accepted"))
-                .because(event.id, format!("the coordinator answers {now}"));
-            violations.push(violation);
-        }
-    }
-    violations
 }

@@ -17,6 +17,9 @@ use super::{
     transactions::Transactions,
 };
 
+/// In nanoseconds. A trial stands still for at least so long before it goes on.
+pub(crate) const A_MINUTE: u64 = 60_000_000_000;
+
 /// A send that was acknowledged.
 #[derive(Clone, Debug)]
 pub(super) struct Acked<'a> {

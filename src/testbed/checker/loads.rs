@@ -10,6 +10,8 @@ use retrial_types::partition_of_key;
 use rustc_hash::FxHashMap as HashMap;
 
 pub(super) const OFFSETS_TOPIC: &str = "__consumer_offsets";
+/// The topic in which coordinators keep transactions and the identities of their producers.
+pub(super) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
 /// The leader epoch in which a group was loaded, if it is known, and the event.
 type Load = (Option<i32>, EventId);

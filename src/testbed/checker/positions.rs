@@ -3,8 +3,8 @@
 //! Without this check, a lost or rewound commit shows only if no later commit replaces it before the trial ends.
 
 use retrial_history::{
-    ClientEvent, ClusterEvent, Event, EventId, EventKind, GroupChange, MachineEvent, NodeName,
-    OUT_OF_RANGE, OffsetReach, Outcome, PositionReason, ProgramEvent, TransactionResult,
+    ClientEvent, ClusterEvent, Event, EventId, EventKind, FinalEvent, GroupChange, MachineEvent,
+    NodeName, OUT_OF_RANGE, OffsetReach, Outcome, PositionReason, ProgramEvent, TransactionResult,
 };
 use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
@@ -15,10 +15,16 @@ use super::{causes::why_commit_lost, index::Index};
 /// Judges each start of reading and each accepted commit. Another guarantee judges groups that were reset because their
 /// offset was out of range.
 pub(super) fn follow_commits(index: &Index<'_>, group: &str) -> Verdict {
-    let mut account = Account::new(index, group);
-    index.history.events.iter().for_each(|event| account.take(event));
+    let account = Account::of(index, group);
     let nothing = "the group took up no position and committed nothing";
     Verdict::of(index, account.examined, account.violations, nothing)
+}
+
+/// Returns the first time that a coordinator loaded another offset than the last accepted one, for no reason.
+pub(super) fn wrong_load(index: &Index<'_>, group: &str) -> Option<Violation> {
+    // The history does not show what an operator has asked of a coordinator that died before its answer.
+    index.history.setup.groups.get(group).filter(|it| it.deleted_by.is_empty())?;
+    Account::of(index, group).wrong_load
 }
 
 /// The commits that a group's coordinators accepted for one partition.
@@ -34,6 +40,13 @@ struct Commits {
     of_transactions: SortedSet<Offset>,
 }
 
+impl Commits {
+    /// True if the offset may be in force, although no coordinator has reported that.
+    fn may_have(&self, offset: Offset) -> bool {
+        [&self.open, &self.unanswered, &self.of_transactions].iter().any(|it| it.contains(&offset))
+    }
+}
+
 struct Account<'a> {
     index: &'a Index<'a>,
     group: &'a str,
@@ -47,15 +60,18 @@ struct Account<'a> {
     pending: SortedSet<&'a str>,
     /// The offsets in the open transaction of each member.
     sent: SortedMap<&'a str, Vec<&'a OffsetReach>>,
+    /// The members whose open transaction will be aborted, whatever they ask for.
+    doomed: SortedSet<&'a str>,
     /// Client ids of the members that each coordinator knows.
     members: SortedMap<&'a NodeName, SortedSet<&'a str>>,
     examined: u64,
     violations: Vec<Violation>,
+    wrong_load: Option<Violation>,
 }
 
 impl<'a> Account<'a> {
-    fn new(index: &'a Index<'a>, group: &'a str) -> Self {
-        Account {
+    fn of(index: &'a Index<'a>, group: &'a str) -> Self {
+        let mut account = Account {
             index,
             group,
             commits: SortedMap::new(),
@@ -63,10 +79,14 @@ impl<'a> Account<'a> {
             out_of_range: SortedSet::new(),
             pending: SortedSet::new(),
             sent: SortedMap::new(),
+            doomed: SortedSet::new(),
             members: SortedMap::new(),
             examined: 0,
             violations: Vec::new(),
-        }
+            wrong_load: None,
+        };
+        index.history.events.iter().for_each(|event| account.take(event));
+        account
     }
 
     fn take(&mut self, event: &'a Event) {
@@ -83,6 +103,12 @@ impl<'a> Account<'a> {
     }
 
     fn take_of_group(&mut self, event: &'a Event, change: &'a GroupChange) {
+        if let GroupChange::Loaded { offsets: Some(loaded), .. } = change
+            && self.wrong_load.is_none()
+            && !self.index.overtaken.contains(&event.id)
+        {
+            self.wrong_load = self.check_load(event, &loaded.committed);
+        }
         match change {
             GroupChange::Loaded { members, .. }
             | GroupChange::Generation { members, .. }
@@ -98,7 +124,10 @@ impl<'a> Account<'a> {
                     !(is_again && partitions.contains(partition))
                 });
             }
-            GroupChange::OffsetsPending { client, .. } => {
+            GroupChange::OffsetsPending { client, producer_id, .. } => {
+                if self.index.transactions.are_offsets_aborted(*producer_id, event.id) {
+                    self.doomed.insert(client);
+                }
                 self.check_member(event, client);
                 self.pending.insert(client);
             }
@@ -145,13 +174,14 @@ impl<'a> Account<'a> {
             }
             EventKind::Program(ProgramEvent::TransactionBegun) => {
                 self.sent.insert(&*event.node, Vec::new());
+                self.doomed.remove(&*event.node);
             }
             EventKind::Program(ProgramEvent::OffsetsSent { offsets, .. }) => {
                 self.sent.entry(&*event.node).or_default().extend(offsets);
             }
             EventKind::Program(ProgramEvent::TransactionEnding {
                 result: TransactionResult::Commit,
-            }) => {
+            }) if !self.doomed.contains(&*event.node) => {
                 for OffsetReach { partition, offset } in
                     self.sent.get(&*event.node).into_iter().flatten()
                 {
@@ -186,6 +216,28 @@ impl<'a> Account<'a> {
         self.violations.push(violation.because(event.id, format!("{} accepted it", event.node)));
     }
 
+    fn check_load(&self, event: &Event, loaded: &[OffsetReach]) -> Option<Violation> {
+        let group = self.group;
+        self.commits.iter().find_map(|(partition, commits)| {
+            let (since, last) = *commits.accepted.last()?;
+            let offset = loaded.iter().find(|it| it.partition == **partition).map(|it| it.offset);
+            // A coordinator deletes the offsets of a topic that is made again when it learns of the first one's end.
+            if offset.is_some_and(|it| it == last || commits.may_have(it))
+                || self.index.incarnations.was_made_again(partition)
+                || why_commit_lost(self.index, group, partition, since, event.id).cause
+                    != Cause::Unexplained
+            {
+                return None;
+            }
+            let found = offset.map_or_else(|| "none".into(), |offset| offset.to_string());
+            let says = format!("{} loaded {found}", event.node);
+            let what = format!("{group} committed offset {last} of {partition}, but {says}");
+            let violation = Violation::new("lost-commit", what, Cause::WrongCommittedOffset)
+                .because(since, format!("{group}'s commit of offset {last} was accepted"));
+            Some(violation.because(event.id, says).of([at(partition, last)]))
+        })
+    }
+
     fn check_position(
         &mut self,
         event: &'a Event,
@@ -206,10 +258,7 @@ impl<'a> Account<'a> {
         let current = &commits.accepted[before.saturating_sub(1)..];
         let Some((since, last)) = current.last().copied() else { return };
         let is_current = current.iter().any(|(_, upto)| *upto == offset);
-        let may_be = [&commits.open, &commits.unanswered, &commits.of_transactions]
-            .iter()
-            .any(|offsets| offsets.contains(&offset));
-        if why == PositionReason::Committed && (is_current || may_be) {
+        if why == PositionReason::Committed && (is_current || commits.may_have(offset)) {
             return;
         }
         // The group's first commit was accepted after the consumer had asked.
@@ -228,4 +277,68 @@ impl<'a> Account<'a> {
             .because(event.id, format!("{node} started {partition} at offset {offset} ({why})"));
         self.violations.push(violation);
     }
+}
+
+/// Returns violations for committed offsets that are not the last ones accepted. A commit that failed for its member
+/// may still stand, because its coordinator may have appended it and been replaced before it could answer. So may the offsets of
+/// the last transaction, although no coordinator has reported its end.
+pub(super) fn commits_forgotten(index: &Index<'_>, of: &str) -> Vec<Violation> {
+    let mut accepted: SortedMap<(&str, &TopicPartition), (Offset, EventId)> = SortedMap::new();
+    let mut open: SortedSet<(&str, &TopicPartition, Offset)> = SortedSet::new();
+    // The offset of the last transaction that is not aborted.
+    let mut pending: SortedMap<(&str, &TopicPartition), Offset> = SortedMap::new();
+    let mut violations = Vec::new();
+    for event in &index.history.events {
+        match event.kind.client() {
+            Some(ClientEvent::CommitInvoked { offsets, .. }) => {
+                let group = index.group_of(&event.node).unwrap_or_default();
+                open.extend(offsets.iter().map(|it| (group, &it.partition, it.offset)));
+            }
+            Some(ClientEvent::CommitEnded { offsets, outcome: Outcome::Ok, .. }) => {
+                let group = index.group_of(&event.node).unwrap_or_default();
+                for OffsetReach { partition, offset } in offsets {
+                    open.remove(&(group, partition, *offset));
+                }
+            }
+            _ => {}
+        }
+        match event.kind.group() {
+            Some((group, GroupChange::OffsetsCommitted { offsets, .. }))
+                if index.overtaken.contains(&event.id) =>
+            {
+                open.extend(offsets.iter().map(|it| (&**group, &it.partition, it.offset)));
+            }
+            Some((group, GroupChange::OffsetsCommitted { offsets, .. })) => {
+                for OffsetReach { partition, offset } in offsets {
+                    accepted.insert((group, partition), (*offset, event.id));
+                    pending.retain(|key, later| *key != (&**group, partition) || *later > *offset);
+                }
+            }
+            Some((group, GroupChange::OffsetsPending { producer_id, offsets, .. }))
+                if !index.transactions.are_offsets_aborted(*producer_id, event.id) =>
+            {
+                pending.extend(offsets.iter().map(|it| ((&**group, &it.partition), it.offset)));
+            }
+            _ => {}
+        }
+        if let Some(FinalEvent::Committed { group, partition, offset }) = event.kind.final_event() {
+            let Some((last, since)) = accepted.get(&(&**group, partition)) else { continue };
+            let is_open = offset.is_some_and(|it| {
+                open.contains(&(&**group, partition, it))
+                    || pending.get(&(&**group, partition)) == Some(&it)
+            });
+            if !Index::is_of(partition, of) || *offset == Some(*last) || is_open {
+                continue;
+            }
+            let now = offset.map_or_else(|| "nothing".into(), |offset| offset.to_string());
+            let what = format!("{group} committed offset {last} of {partition}, but {now} is left");
+            let reason = why_commit_lost(index, group, partition, *since, event.id);
+            let violation = Violation::new("lost-commit", what, reason)
+                .of([at(partition, *last)])
+                .because(*since, format!("{group}'s commit of offset {last} was accepted"))
+                .because(event.id, format!("the coordinator answers {now}"));
+            violations.push(violation);
+        }
+    }
+    violations
 }

@@ -188,6 +188,12 @@ fn undisturbed_restart<'a>(
     {
         return None;
     }
+    // A rolling deploy reaches this member some time after its step.
+    let mut process =
+        earlier.iter().rev().take_while(|it| it.node != stop.node || !it.kind.is_stop());
+    if process.any(|event| is_deploy(index, group, event)) {
+        return None;
+    }
     // The moments at which the coordinator heard of this member.
     let mut own = None;
     for event in &events[since.0.min(before.id.0) as usize..after.id.0 as usize] {
@@ -227,12 +233,12 @@ fn changes_group(index: &Index<'_>, group: &str, event: &Event) -> bool {
         EventKind::Cluster(ClusterEvent::TopicDeleted { topic }) => {
             index.topics_of(group).contains(topic)
         }
-        EventKind::Trial(TrialEvent::Step { step, .. }) => index
-            .history
-            .setup
-            .groups
-            .get(group)
-            .is_some_and(|it| it.reconfigured_by.contains(step)),
-        _ => false,
+        _ => is_deploy(index, group, event),
     }
+}
+
+/// True for a step that gives members of the group other settings.
+fn is_deploy(index: &Index<'_>, group: &str, event: &Event) -> bool {
+    let Some(TrialEvent::Step { step, .. }) = event.kind.trial() else { return false };
+    index.history.setup.groups.get(group).is_some_and(|it| it.reconfigured_by.contains(step))
 }

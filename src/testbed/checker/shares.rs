@@ -6,7 +6,7 @@ use retrial_types::{Offset, SortedMap, TopicPartition};
 use rustc_hash::FxHashSet as HashSet;
 
 use super::causes::{Hold, Queue, Reason};
-use super::index::{Acked, Index};
+use super::index::{A_MINUTE, Acked, Index};
 use super::owed;
 use super::verdict::{Verdict, Violation, at, ranges};
 
@@ -170,7 +170,9 @@ impl Queue<'_, '_> {
             let mut loads = holds.iter().filter_map(|it| it.load);
             let successor =
                 loads.rfind(|it| it.id < told.id && load.is_some_and(|own| own.id < it.id));
-            let order = load.and_then(|load| self.order_before(load)).filter(|it| it.id > told.id);
+            // An operator's client tries for a minute.
+            let order = load.and_then(|load| self.order_before(load));
+            let order = order.filter(|order| order.at + A_MINUTE > told.at);
             let cause = match (order, successor) {
                 (Some(_), _) => Cause::OffsetsReset,
                 (None, Some(_)) => Cause::LockLost,

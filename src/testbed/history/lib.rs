@@ -27,9 +27,9 @@ pub use record::{LoggedRecord, RecordId};
 pub use recorder::{History, Recorder, Watcher};
 pub use retrial_events::{
     BatchAt, BrokerEvent, ClientEvent, ClusterEvent, CommitKind, DecisionReason, ElectionKind,
-    Failure, GroupChange, KnownProducer, LeaveReason, LogChange, NodeName, OUT_OF_RANGE,
-    OffsetReach, Outcome, PartitionChange, PositionReason, RemovalReason, ReplicaChange,
-    Settlement, SharedRecords, TransactionChange, TransactionPart,
+    Failure, GroupChange, KnownProducer, LeaveReason, LoadedOffsets, LogChange, NodeName,
+    OUT_OF_RANGE, OffsetReach, Outcome, PartitionChange, PositionReason, RemovalReason,
+    ReplicaChange, Settlement, SharedRecords, TransactionChange, TransactionPart,
 };
 pub use retrial_types::TransactionResult;
 pub use setup::{GroupSetup, ProducerSetup, Setup, TopicSetup};

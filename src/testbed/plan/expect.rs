@@ -211,8 +211,9 @@ pub enum Cause {
     RebalanceLoop,
     /// The member's assignor uses the eager protocol, so the member gives up all of its partitions in each rebalance.
     EagerRebalance,
-    /// The topic grew, and the group's leader did not notice, because it was a static member that joined again meanwhile.
-    /// Or the topic was created after kafkajs had looked for the topics of its pattern. So no member got the new partition.
+    /// The group is stable, and no member got the partition. Kafka and its clients miss a rebalance if a static member restarts
+    /// while its topic grows or while it hands a partition over, if a coordinator moves while the group goes back to the classic
+    /// protocol, or if a late heartbeat gets the assignment. kafkajs looks for the topics of a pattern only once.
     NeverAssigned,
     /// No member of the group was running.
     NoMember,
@@ -250,7 +251,8 @@ pub enum Cause {
     ProducerForgotten,
     /// The coordinator accepted a commit without asking whether it came from a member.
     UnfencedCommit,
-    /// A member committed an offset from before it had last lost the partition, and so undid later commits.
+    /// A member committed an offset from before it had last lost the partition, or its request arrived late. So it undid
+    /// later commits.
     StaleCommit,
     /// The assignor gave a partition to a member before its owner had given it up.
     NotRevoked,
@@ -273,7 +275,8 @@ pub enum Cause {
     AnsweredEarly,
     /// A bug: the producer told its program another offset than the record has, or a failure of a record that is written.
     WrongAnswer,
-    /// A bug: the leader took a new batch for the retry of an earlier one, and did not append it.
+    /// A bug: the leader took a new batch for the retry of an earlier one, and did not append it. Or the producer gave
+    /// both the same sequence number (KAFKA-14397).
     TakenForDuplicate,
     /// A bug: compaction removed the last committed record of a key, or a marker whose records are still there.
     RemovedByCompaction,
@@ -288,8 +291,10 @@ pub enum Cause {
     WrongRecordsPolled,
     /// A bug: a consumer took its position for out of range or truncated, although the log has it.
     PositionGivenUp,
-    /// A bug: a member did not start at the group's last accepted commit, although no log has lost that.
+    /// A bug: a member or a coordinator did not go on at the group's last accepted commit, although no log has lost that.
     WrongCommittedOffset,
+    /// A bug: a new coordinator did not load the group's last generation with its members, although its log has them.
+    GenerationForgotten,
     /// A bug: the group has members that run, and none of them gets the partition.
     NoOwner,
     /// A bug: a partition holds a transaction open for good. Its coordinator never ended it there, or the log forgot the
@@ -297,7 +302,8 @@ pub enum Cause {
     TransactionNotEnded,
     /// A bug: the records of a transaction count otherwise than its program was told.
     WrongOutcome,
-    /// A bug: Kafka took a record, a commit or a marker from a producer or a coordinator that another had replaced.
+    /// A bug: Kafka took a record, a commit or a marker from a producer or a coordinator that another had replaced. Or the
+    /// controller took an ISR from a leader that did not know the partition's last change.
     NotFenced,
     /// A bug: a leader finished a record of a share group that no member had finished, or forgot an acknowledgement.
     WrongShareState,

@@ -47,6 +47,7 @@ sentences! {
         Started "broker up";
         StorageFailed { error } "storage failed: {error}";
         Voted { epoch, candidate } "votes for {candidate} in epoch {epoch}";
+        ElectionRead { epoch, chosen } "starts in epoch {epoch} of the quorum, with {}", who(chosen);
         MetadataApplied { upto } "has applied metadata up to {upto}";
     }
     EventKind::Log { partition, change }, change: LogChange {

@@ -110,11 +110,12 @@ impl Script {
                 {
                     let joining =
                         isr.iter().filter(|member| !was.contains(member)).cloned().collect();
-                    self.event(
-                        leader,
-                        ReplicaChange::IsrChangeAsked { joining, leaving: Vec::new() }
-                            .of(of.clone()),
-                    );
+                    let asked = ReplicaChange::IsrChangeAsked {
+                        joining,
+                        leaving: Vec::new(),
+                        partition_epoch: self.epochs.1,
+                    };
+                    self.event(leader, asked.of(of.clone()));
                 }
                 let change = match verb {
                     "shrinks" => PartitionChange::IsrShrunk { isr, was, partition_epoch },
@@ -138,6 +139,10 @@ impl Script {
             "votes" => {
                 let epoch = words[1].parse().unwrap();
                 self.event(node, BrokerEvent::Voted { epoch, candidate: words[0].into() })
+            }
+            "resumes-with" => {
+                let epoch = words[1].parse().unwrap();
+                self.event(node, BrokerEvent::ElectionRead { epoch, chosen: somebody(words[0]) })
             }
             "applies" => self.event(node, BrokerEvent::MetadataApplied { upto: offset(words[0]) }),
             "boots" => self.event(node, MachineEvent::Started { incarnation: 2 }),
@@ -179,9 +184,11 @@ fn change_of_replica(verb: &str, words: &[&str]) -> Option<ReplicaChange> {
             isr: names(words[0]),
             partition_epoch: words[1].parse().unwrap(),
         },
-        "asks-without" => {
-            ReplicaChange::IsrChangeAsked { joining: Vec::new(), leaving: names(words[0]) }
-        }
+        "asks-without" => ReplicaChange::IsrChangeAsked {
+            joining: Vec::new(),
+            leaving: names(words[0]),
+            partition_epoch: words.get(1).map_or(0, |epoch| epoch.parse().unwrap()),
+        },
         "is-denied" => ReplicaChange::IsrChangeRefused,
         "parts" => {
             let (leader, end) = words[0].split_once('@').unwrap();

@@ -20,9 +20,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use retrial_history::{
     BrokerEvent, ClientEvent, CommitKind, Delivery, EventId, EventKind, Failure, FaultKind,
-    FinalEvent, GroupChange, GroupSetup, History, LogChange, LoggedRecord, Loss, MachineEvent,
-    NodeName, OffsetReach, Outcome, PROGRAM_FAILED, ProducerSetup, ProgramEvent, RecordId,
-    Recorder, RemovalReason, Setup, TopicSetup, TrialEvent,
+    FinalEvent, GroupChange, GroupSetup, History, LoadedOffsets, LogChange, LoggedRecord, Loss,
+    MachineEvent, NodeName, OffsetReach, Outcome, PROGRAM_FAILED, ProducerSetup, ProgramEvent,
+    RecordId, Recorder, RemovalReason, Setup, TopicSetup, TrialEvent,
 };
 use retrial_types::{Offset, Timestamp, TopicPartition};
 
@@ -183,6 +183,18 @@ pub(crate) fn reaches(words: &[&str]) -> Vec<OffsetReach> {
     words.iter().copied().map(reach).collect()
 }
 
+/// Parses `2 billing/1 orders-0@5 7`: a generation, members, committed offsets, and producers with open transactions.
+fn loaded(words: &[&str]) -> GroupChange {
+    let rest = words[1..].iter().copied();
+    let committed = rest.clone().filter(|word| word.contains('@')).map(reach).collect();
+    let open = rest.clone().filter_map(|word| word.parse().ok()).collect();
+    GroupChange::Loaded {
+        generation: words[0].parse().unwrap(),
+        members: rest.filter(|word| word.contains('/')).map(Arc::from).collect(),
+        offsets: Some(Box::new(LoadedOffsets { committed, open })),
+    }
+}
+
 impl Script {
     pub(crate) fn event(&self, node: &str, kind: impl Into<EventKind>) {
         self.recorder.record(self.at, &node.into(), self.cause, kind);
@@ -313,7 +325,7 @@ impl Script {
                 self.event(node, BrokerEvent::StorageFailed { error: words.join(" ").into() })
             }
             "generation" | "reconciles" | "loads" | "accepts" | "refuses" | "rebalances"
-            | "admits" | "removes" | "removes-old" | "forgets" => {
+            | "admits" | "removes" | "removes-old" | "forgets" | "keeps" => {
                 self.coordinate(node, verb, words)
             }
             _ => self.consume(node, verb, words),
@@ -399,11 +411,20 @@ impl Script {
                 revoking: holders(words, '~'),
                 is_mixed: words.contains(&"mixed"),
             },
-            "loads" => GroupChange::Loaded { generation: 1, members: Vec::new() },
+            "loads" if words.is_empty() => {
+                GroupChange::Loaded { generation: 1, members: Vec::new(), offsets: None }
+            }
+            "loads" => loaded(words),
             // `accepts billing/1 orders-0@5`
             "accepts" => GroupChange::OffsetsCommitted {
                 client: words[0].into(),
                 offsets: reaches(&words[1..]),
+            },
+            // `keeps billing/1 7 orders-0@5`: offsets in the open transaction of producer 7
+            "keeps" => GroupChange::OffsetsPending {
+                client: words[0].into(),
+                producer_id: words[1].parse().unwrap(),
+                offsets: reaches(&words[2..]),
             },
             "refuses" => GroupChange::CommitRejected {
                 client: words[0].into(),

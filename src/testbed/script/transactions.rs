@@ -103,8 +103,12 @@ impl Script {
                 return true;
             }
             "takes" => {
+                let (of, words) = match words {
+                    ["O", rest @ ..] => ("__consumer_offsets-0", rest),
+                    _ => ("orders-0", words),
+                };
                 for word in words {
-                    self.event(node, taken(word).of(partition("orders-0")));
+                    self.event(node, taken(word).of(partition(of)));
                 }
                 return true;
             }

@@ -128,7 +128,7 @@ fn name_of_broker(event: &BrokerEvent) -> Option<EventName> {
         BrokerEvent::Started => EventName::Ready,
         BrokerEvent::Voted { .. } => EventName::Voted,
         BrokerEvent::MetadataApplied { .. } => EventName::MetadataApplied,
-        BrokerEvent::StorageFailed { .. } => return None,
+        BrokerEvent::StorageFailed { .. } | BrokerEvent::ElectionRead { .. } => return None,
     })
 }
 

@@ -194,6 +194,7 @@ async fn run(
     let epoch = task.core.epoch();
     let leader = task.core.leader();
     task.set_leader(epoch, leader);
+    task.observe_start();
     task.settle(effects).await?;
     loop {
         match task.wake().await {
@@ -504,6 +505,14 @@ impl Task {
     /// Reports a change of the metadata log.
     pub(super) fn observe_log(&self, change: LogChange) {
         self.parts.context.events.observe(change.of(self.parts.context.metadata.log.id.clone()));
+    }
+
+    /// Reports what this node still knows of the last election.
+    fn observe_start(&self) {
+        let ElectionState { epoch, leader, voted } = self.core.election();
+        let chosen = leader.or(voted.map(|voted| voted.id)).map(name_of);
+        let read = BrokerEvent::ElectionRead { epoch: epoch.0, chosen };
+        self.parts.context.events.observe(Event::Broker(read));
     }
 
     fn observe_vote(&mut self, state: ElectionState) {

@@ -59,6 +59,7 @@ impl GroupCoordinator {
         self.begin_consumer_groups(now, effects);
         let ids: Vec<GroupId> = self.groups.keys().cloned().collect();
         for id in ids {
+            let offsets = self.offsets.loaded(id.as_str());
             let Some(mut turn) = self.turn(id.as_str(), now, effects) else { continue };
             let members: Vec<_> = turn.group.members.keys().cloned().collect();
             reached!(!members.is_empty(), "groups: loads a classic group with members");
@@ -68,6 +69,7 @@ impl GroupCoordinator {
             turn.observe(GroupChange::Loaded {
                 generation: turn.group.generation.0,
                 members: turn.group.clients(),
+                offsets,
             });
             if members.len() > turn.config.max_size {
                 turn.prepare_rebalance("the group is larger than group.max.size".into());

@@ -1,5 +1,7 @@
 //! The offsets of all groups of one coordinator: the committed ones, and those of open transactions.
 
+use retrial_events::LoadedOffsets;
+
 use crate::{prelude::*, records::OffsetValue};
 
 pub(super) type TopicOffsets = SortedMap<TopicName, SortedMap<i32, Stored>>;
@@ -59,6 +61,20 @@ impl Offsets {
     /// Returns the committed offsets of a group.
     pub(super) fn of_group(&self, group: &str) -> Option<&TopicOffsets> {
         self.committed.0.get(group)
+    }
+
+    /// Returns the offsets of a group for the event of its loading.
+    pub(super) fn loaded(&self, group: &str) -> Option<Box<LoadedOffsets>> {
+        let mut committed = Vec::new();
+        for (topic, partitions) in self.of_group(group).into_iter().flatten() {
+            for (number, stored) in partitions {
+                let partition = TopicPartition::new(topic.clone(), *number);
+                committed.push((partition, stored.value.offset).into());
+            }
+        }
+        let open = self.pending.iter().filter(|(_, offsets)| offsets.0.contains_key(group));
+        let open = open.map(|(producer, _)| producer.0).collect();
+        Some(Box::new(LoadedOffsets { committed, open }))
     }
 
     /// Returns a committed offset.

@@ -39,16 +39,13 @@ impl Leader {
                 .map(|member| (*member, self.epoch_of(context, *member)))
                 .collect(),
         };
-        effects.push(Effect::Observe(match &change {
-            Change::Expand(joining) => ReplicaChange::IsrChangeAsked {
-                joining: vec![name_of(*joining)],
-                leaving: Vec::new(),
-            },
-            Change::Shrink(leaving) => ReplicaChange::IsrChangeAsked {
-                joining: Vec::new(),
-                leaving: names_of(leaving.iter().copied()),
-            },
-        }));
+        let (joining, leaving) = match &change {
+            Change::Expand(joining) => (vec![name_of(*joining)], Vec::new()),
+            Change::Shrink(leaving) => (Vec::new(), names_of(leaving.iter().copied())),
+        };
+        let partition_epoch = self.partition_epoch.0;
+        let asked = ReplicaChange::IsrChangeAsked { joining, leaving, partition_epoch };
+        effects.push(Effect::Observe(asked));
         self.isr.propose(change, request.clone());
         self.send(request, effects);
     }

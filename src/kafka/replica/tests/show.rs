@@ -26,7 +26,7 @@ pub fn effect(node: &str, effect: &Effect, records: &[Entry]) -> String {
 
 fn observed(change: &ReplicaChange) -> String {
     match change {
-        ReplicaChange::IsrChangeAsked { joining, leaving } if leaving.is_empty() => {
+        ReplicaChange::IsrChangeAsked { joining, leaving, .. } if leaving.is_empty() => {
             format!("{} may join the ISR", joining.join(" "))
         }
         ReplicaChange::IsrChangeAsked { leaving, .. } => {

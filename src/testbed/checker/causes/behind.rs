@@ -4,19 +4,20 @@
 //! nothing up.
 
 use retrial_history::{
-    ClientEvent, DecisionReason, Event, EventId, EventKind, GroupChange, LeaveReason, MachineEvent,
-    NO_ANSWER, NodeName, PROGRAM_FAILED, PositionReason, ProgramEvent, TransactionChange,
-    UNTRACED_EFFECT,
+    ClientEvent, DecisionReason, Event, EventId, EventKind, LeaveReason, MachineEvent, NO_ANSWER,
+    NodeName, PROGRAM_FAILED, PositionReason, ProgramEvent, TransactionChange, UNTRACED_EFFECT,
 };
 use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
 
 use super::{
     Reason,
+    lost::why_commit_lost,
     members::{absent_static_member, dead_member, stale_commit},
     never::reset_past,
     tenures::withdrawal,
     transactions::why_outdated,
+    unassigned::why_unassigned,
     words::{reason, shown},
 };
 use crate::loads::OFFSETS_TOPIC;
@@ -48,12 +49,12 @@ pub(crate) fn why_behind(
         .or_else(|| without_leader(index, partition))
         .or_else(|| dead_member(index, group))
         .or_else(|| stale_commit(index, group, partition))
-        .or_else(|| never_assigned(index, group, partition))
-        .or_else(|| never_matched(index, group, partition))
+        .or_else(|| why_unassigned(index, group, partition))
         .or_else(|| {
             let reasons = [reset, obstacle(index, group, since)].into_iter().flatten();
             reasons.min_by_key(|reason| reason.why.first().map(|first| first.event))
         })
+        .or_else(|| lost_commit(index, group, partition, offset))
         .or_else(|| not_committed(index, group, partition))
         .or_else(|| joins_in_a_loop(index, group))
         .or_else(|| absent_static_member(index, group))
@@ -109,43 +110,17 @@ fn without_leader(index: &Index<'_>, partition: &TopicPartition) -> Option<Reaso
     })
 }
 
-/// Checks whether a static member came back after the partition was created, and its group has not rebalanced since.
-fn never_assigned(index: &Index<'_>, group: &str, partition: &TopicPartition) -> Option<Reason> {
-    let statics = &index.history.setup.groups.get(group)?.instance_ids;
-    let created = index.history.event(index.incarnations.last(partition).created());
-    created.kind.partition_change()?;
-    let later = index.history.events[created.id.0 as usize..].iter();
-    let mut returned = None;
-    for event in later {
-        match event.kind.group().filter(|(of, _)| ***of == *group) {
-            Some((_, GroupChange::RebalanceStarted { .. } | GroupChange::Generation { .. })) => {
-                return None;
-            }
-            Some((_, GroupChange::MemberJoined { client, .. })) if statics.contains_key(client) => {
-                let says = format!("{client} came back as a static member, without a rebalance");
-                returned.get_or_insert(Evidence::new(event.id, says));
-            }
-            _ => {}
-        }
-    }
-    Some(Reason::new(Cause::NeverAssigned, [shown(index, created), returned?]))
-}
-
-/// Checks whether the members had looked for the topics of their pattern before the partition's topic was created.
-fn never_matched(index: &Index<'_>, group: &str, partition: &TopicPartition) -> Option<Reason> {
-    index.history.setup.groups.get(group).filter(|it| it.matches_once)?;
-    let created = index.history.event(index.incarnations.last(partition).created());
-    let mut first = None;
-    for event in index.history.events.iter().filter(|it| index.group_of(&it.node) == Some(group)) {
-        let Some(ClientEvent::Joined { partitions, .. }) = event.kind.client() else { continue };
-        if partitions.iter().any(|it| it.topic == partition.topic) {
-            return None;
-        }
-        first.get_or_insert(event);
-    }
-    let first = first.filter(|joined| joined.id < created.id)?;
-    let says = format!("{} joined with the topics that its pattern had matched", first.node);
-    Some(Reason::new(Cause::NeverAssigned, [Evidence::new(first.id, says), shown(index, created)]))
+/// Checks whether the group had committed the record, and its coordinator has lost that.
+fn lost_commit(
+    index: &Index<'_>,
+    group: &str,
+    partition: &TopicPartition,
+    offset: Offset,
+) -> Option<Reason> {
+    let last = index.commits_in(group, partition, index.incarnations.last(partition)).last()?;
+    let end = index.logs.get(partition).filter(|_| last.upto > offset)?.event;
+    let reason = why_commit_lost(index, group, partition, last.event.min(end), end);
+    (reason.cause != Cause::Unexplained).then_some(reason)
 }
 
 /// Returns the first thing that a member met after `since` and that is still in its way.

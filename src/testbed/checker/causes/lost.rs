@@ -12,12 +12,9 @@ use retrial_types::{Offset, TopicPartition};
 
 use super::Reason;
 use super::words::{reason, said, shown};
-use crate::loads::OFFSETS_TOPIC;
+use crate::loads::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::replicas::{Breach, Invariant, LostByElection, METADATA, lost_by_election};
 use crate::{Evidence, Violation, damage::damage_before, index::Index, verdict::at};
-
-/// The topic in which coordinators keep transactions and the identities of their producers.
-pub(crate) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
 /// The loss of a record.
 pub(crate) struct Loss {

@@ -54,7 +54,8 @@ pub(super) fn absent_static_member(index: &Index<'_>, group: &str) -> Option<Rea
     is_kept.then(|| Reason::new(Cause::DeadMemberKept, [Evidence::new(stop.id, says)]))
 }
 
-/// Checks whether the last commit undid that of another member, although its sender had not read the partition since.
+/// Checks whether the last commit undid a later one, although its sender had not read the partition since. If both are of one
+/// member, a request was late.
 pub(super) fn stale_commit(
     index: &Index<'_>,
     group: &str,
@@ -73,10 +74,13 @@ pub(super) fn stale_commit(
         (_, Some(ClientEvent::PositionSet { partition: of, offset, .. })) => {
             of == partition && *offset == last.upto
         }
+        // A member that undoes its own commit by a later call means to.
+        (_, Some(ClientEvent::CommitInvoked { offsets, .. })) if undone.member == last.member => {
+            offsets.iter().any(|it| it.partition == *partition && it.offset == last.upto)
+        }
         _ => false,
     };
-    let is_stale = undone.member != last.member
-        && index.group_of(last.member) == Some(group)
+    let is_stale = index.group_of(last.member) == Some(group)
         && !between.any(|event| *event.node == *last.member && has_read(event));
     let why = [
         Evidence::new(undone.event, format!("{} committed offset {}", undone.member, undone.upto)),

@@ -29,14 +29,13 @@ mod refused;
 mod shares;
 mod tenures;
 mod transactions;
+mod unassigned;
 mod words;
 
 pub(crate) use again::{Again, Doing, Repetition, why_again};
 pub(crate) use behind::{why_behind, why_unsettled};
 pub(crate) use delays::Delays;
-pub(crate) use lost::{
-    Loss, TRANSACTIONS_TOPIC, or_earlier_loss, why_commit_lost, why_lost, why_vanished, wiped,
-};
+pub(crate) use lost::{Loss, or_earlier_loss, why_commit_lost, why_lost, why_vanished, wiped};
 pub(crate) use never::{Missed, why_begun_behind, why_committed, why_never};
 pub(crate) use order::{why_doubled, why_out_of_order};
 pub(crate) use reason::Reason;

@@ -4,8 +4,8 @@
 //! without an acknowledgement. It is never done because its last delivery ended for good all the same.
 
 use retrial_history::{
-    ClientEvent, Event, EventId, EventKind, GroupChange, Outcome, PositionReason, Settlement,
-    TrialEvent,
+    ClientEvent, Event, EventId, EventKind, GroupChange, Outcome, PositionReason, ProgramEvent,
+    Settlement, TrialEvent,
 };
 use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, TopicPartition};
@@ -13,7 +13,12 @@ use rustc_hash::FxHashMap as HashMap;
 
 use super::never::lost_before;
 use super::{Reason, behind::why_behind, words::said};
-use crate::{Evidence, index::Index, owed::Owed, verdict::ranges};
+use crate::{
+    Evidence,
+    index::{A_MINUTE, Index},
+    owed::Owed,
+    verdict::ranges,
+};
 
 /// One delivery of a record.
 #[derive(Clone, Copy)]
@@ -235,8 +240,21 @@ impl<'i, 'a> Queue<'i, 'a> {
         let reason = why_behind(self.index, self.group, (partition, offset));
         match reason.cause {
             Cause::NotCommitted | Cause::RebalanceLoop => Cause::Unexplained.into(),
+            Cause::HandlerFails if self.is_idle() => Cause::Unexplained.into(),
             _ => reason,
         }
+    }
+
+    /// True if members run, and no handler has failed in the minute before the trial stood still. A record on which one had
+    /// failed earlier should have come again, or have been given up.
+    fn is_idle(&self) -> bool {
+        let history = self.index.history;
+        let Some(end) = self.index.stood_still.map(|end| history.event(end)) else { return false };
+        let earlier = history.events[..end.id.0 as usize].iter().rev();
+        let mut last_minute = earlier.take_while(|event| end.at - event.at < A_MINUTE);
+        !self.index.has_no_member(self.group)
+            && !last_minute
+                .any(|it| matches!(it.kind.program(), Some(ProgramEvent::ProcessingFailed { .. })))
     }
 }
 

@@ -13,7 +13,10 @@ use rustc_hash::FxHashMap as HashMap;
 use super::mistake::{Checked, may_have_losses};
 use super::watermarks::Watermarks;
 use crate::{Violation, index::Index, verdict::at};
-use crate::{causes::TRANSACTIONS_TOPIC, loads::OFFSETS_TOPIC, replicas::METADATA};
+use crate::{
+    loads::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC},
+    replicas::METADATA,
+};
 
 /// The appends to the topic of one kind of coordinators.
 #[derive(Default)]
@@ -71,6 +74,8 @@ struct Answers<'a> {
     failed: HashMap<&'a RecordId, EventId>,
     /// The first request of each leader for another ISR that has no answer yet.
     asking: HashMap<(&'a NodeName, &'a TopicPartition), EventId>,
+    /// The last request of each leader, with the partition epoch that it names.
+    asked_last: HashMap<(&'a NodeName, &'a TopicPartition), (EventId, i32)>,
     /// The last partition epoch that the committed metadata has shown.
     partition_epochs: HashMap<&'a TopicPartition, i32>,
     /// The last time that a high watermark of the metadata log rose.
@@ -199,10 +204,16 @@ impl<'a> Answers<'a> {
             ReplicaChange::HighWatermark { .. } if partition.topic.as_str() == METADATA => {
                 self.metadata_committed = Some(event.id);
             }
-            ReplicaChange::IsrChangeAsked { .. } => {
+            ReplicaChange::IsrChangeAsked { partition_epoch, .. } => {
                 self.asking.entry(replica).or_insert(event.id);
+                self.asked_last.insert(replica, (event.id, *partition_epoch));
             }
             ReplicaChange::IsrConfirmed { partition_epoch, .. } => {
+                if let Some((asked, known)) = self.asked_last.remove(&replica)
+                    && *partition_epoch > known + 1
+                {
+                    checked.add(None, outdated_isr(event, partition, asked, known));
+                }
                 let Some(asked) = self.asking.remove(&replica) else { return };
                 let is_new =
                     self.partition_epochs.get(partition).is_some_and(|it| it < partition_epoch);
@@ -274,6 +285,20 @@ impl<'a> Answers<'a> {
             }
         }
     }
+}
+
+/// Returns the mistake of a controller that confirmed an ISR although the partition had changed since its leader asked.
+fn outdated_isr(
+    answer: &Event,
+    partition: &TopicPartition,
+    asked: EventId,
+    epoch: i32,
+) -> Violation {
+    let what = format!("the controller took an outdated request for another ISR of {partition}");
+    Violation::new("outdated-isr", &*what, Cause::NotFenced)
+        .because(asked, format!("{} asked in partition epoch {epoch}", answer.node))
+        .because(answer.id, what)
+        .of([at(partition, Offset(0))])
 }
 
 /// Checks that a record that was acknowledged without an offset is in its log. Kafka answers so to an old duplicate.

@@ -70,6 +70,25 @@ fn may_be_behind(index: &Index<'_>, other: &RecordId, acked: &Acked<'_>) -> bool
         || index.ack_of(other).is_none_or(|it| it.offset > acked.offset || it.offset.0 < 0)
 }
 
+/// True if a replica was found without the offset that had been compacted beyond it before the poll. The consumer may have read
+/// from that one.
+pub(super) fn is_on_some_disk_gone(
+    index: &Index<'_>,
+    partition: &TopicPartition,
+    offset: Offset,
+    poll: EventId,
+) -> bool {
+    let mut cleanings = index.cleanings.iter().filter(|event| {
+        matches!(event.kind.log(), Some((of, LogChange::Cleaned { upto })) if event.id < poll && of == partition && *upto > offset)
+    });
+    cleanings.any(|cleaning| {
+        let mut own = index.history.events.iter().filter(|event| event.node == cleaning.node);
+        own.any(|event| {
+            matches!(event.kind.log(), Some((of, LogChange::Found { batches })) if of == partition && is_in_gap(batches, offset))
+        })
+    })
+}
+
 /// True if the log goes on behind the offset, and has no batch there.
 fn is_in_gap(batches: &[BatchAt], offset: Offset) -> bool {
     let next = batches.get(batches.partition_point(|batch| batch.last < offset));

@@ -4,7 +4,9 @@ use retrial_history::FaultKind;
 use retrial_plan::Cause;
 
 use super::mistake::{Checked, may_have_losses};
-use super::{answers, assignments, copies, fencing, markers, members, reads, remains, stuck};
+use super::{
+    answers, assignments, copies, fencing, loading, markers, members, reads, remains, stuck,
+};
 use crate::{Verdict, Violation, index::Index, survival};
 
 /// Checks that brokers, coordinators and clients made no mistake.
@@ -50,6 +52,8 @@ fn in_events<'i>(index: &'i Index<'_>) -> &'i Checked {
             return checked;
         }
         copies::check(index, &mut checked);
+        remains::of_locks(index, &mut checked);
+        loading::check(index, &mut checked);
         members::check(index, &mut checked);
         let producers = index.history.setup.producers.keys();
         for violation in producers.filter_map(|it| stuck::stuck_producer(index, it)) {
@@ -72,6 +76,15 @@ fn at_end<'i>(index: &'i Index<'_>) -> &'i Checked {
         let mut checked = Checked::default();
         if why_unknown(index).is_none() {
             remains::check(index, &mut checked);
+        } else if !index.history.setup.has_past_bugs()
+            && index.no_end().is_none()
+            && !may_have_losses(index)
+        {
+            // A real producer that uses a sequence number twice shows on the wire and in the logs.
+            for topic in index.history.setup.topics.keys() {
+                remains::of_lost_records(index, topic, &mut checked);
+            }
+            checked.mistakes.retain(|it| it.violation.cause == Cause::TakenForDuplicate);
         }
         checked
     })

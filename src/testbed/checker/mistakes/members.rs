@@ -8,11 +8,11 @@ use retrial_history::{
     OffsetReach, Outcome, ReplicaChange,
 };
 use retrial_plan::Cause;
-use retrial_types::{Offset, SortedMap, TopicPartition};
+use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
 use super::mistake::Checked;
-use crate::holdings::holdings;
+use crate::holdings::{changes_holdings, ends_holding, holdings};
 use crate::{Violation, index::Index, loads::OFFSETS_TOPIC, verdict::at};
 
 pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
@@ -20,6 +20,7 @@ pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
     for (group, _) in groups.filter(|(_, it)| !it.reader && it.delivery_limit.is_none()) {
         let found = [
             kept_partition(index, group),
+            taken_from_its_owner(index, group),
             removal_without_rebalance(index, group),
             commit_of_earlier_generation(index, group),
             offset_of_deleted_topic(index, group),
@@ -65,6 +66,48 @@ fn kept_partition(index: &Index<'_>, group: &str) -> Option<Violation> {
     None
 }
 
+/// Checks that a group of KIP-848 gives a partition to a member only when no other member still reads it.
+fn taken_from_its_owner(index: &Index<'_>, group: &str) -> Option<Violation> {
+    // Two machines may take turns as one static member.
+    index.history.setup.groups.get(group).filter(|it| it.instance_ids.is_empty())?;
+    // The event by which each member got its partitions, since it was last let in.
+    let mut reading: SortedMap<(&str, &TopicPartition), EventId> = SortedMap::new();
+    for event in &index.history.events {
+        let node = &*event.node;
+        if changes_holdings(event) && index.group_of(node) == Some(group) {
+            reading.retain(|(member, partition), _| {
+                *member != node || !ends_holding(event, partition)
+            });
+            if let Some(ClientEvent::Joined { partitions, .. }) = event.kind.client() {
+                reading.extend(partitions.iter().map(|partition| ((node, partition), event.id)));
+            }
+        }
+        let change = event.kind.group().filter(|(of, _)| ***of == *group);
+        match change.filter(|_| !index.overtaken.contains(&event.id)).map(|(_, change)| change) {
+            Some(GroupChange::MemberJoined { client, .. }) => {
+                reading.retain(|(member, _), _| **member != **client)
+            }
+            Some(GroupChange::Reconciling { epoch, members, owners, is_mixed: false, .. }) => {
+                for ((member, partition), since) in reading.iter() {
+                    let other =
+                        owners.iter().find(|(it, owner)| it == *partition && **owner != **member);
+                    if let Some((_, other)) =
+                        other.filter(|_| members.iter().any(|it| **it == **member))
+                    {
+                        let what = format!("{other} was given {partition} while {member} had it");
+                        let violation = Violation::new("two-owners", what, Cause::NotRevoked)
+                            .because(*since, format!("{member} has {partition}"))
+                            .because(event.id, format!("epoch {epoch} gave it to {other}"));
+                        return Some(violation.of([at(partition, Offset(0))]));
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+    None
+}
+
 /// Checks that a stable classic group rebalances at once when it loses a member. The member's return would hide that later.
 fn removal_without_rebalance(index: &Index<'_>, group: &str) -> Option<Violation> {
     // The coordinators at which the group is stable, each with the removal that has had no effect yet.
@@ -99,6 +142,11 @@ fn removal_without_rebalance(index: &Index<'_>, group: &str) -> Option<Violation
 
 /// Checks that a classic group accepts no commit whose call had ended before the rebalance of the present generation.
 fn commit_of_earlier_generation(index: &Index<'_>, group: &str) -> Option<Violation> {
+    // A coordinator keeps the name of a static member's first machine.
+    let ids = &index.history.setup.groups.get(group)?.instance_ids;
+    if SortedSet::from_iter(ids.values()).len() < ids.len() {
+        return None;
+    }
     // The number of open calls of each member with these offsets, and the end of the last one.
     let mut calls: HashMap<(&str, &[OffsetReach]), (u32, EventId)> = HashMap::default();
     // For each coordinator: the start of the rebalance that is under way, and of the one that made its generation.

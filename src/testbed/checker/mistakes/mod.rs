@@ -11,6 +11,7 @@
 //! | `assignments` | generations that leave a partition out, and records that a share group gives up too early |
 //! | `copies` | records that one replica of a compacted log lacks, although nothing has replaced them |
 //! | `fencing` | records behind the end of their transaction, and those of a producer that was replaced |
+//! | `loading` | generations, commits and ends of transactions that a new coordinator does not know |
 //! | `markers` | records whose marker is gone from a compacted log |
 //! | `members` | partitions, commits and offsets that outlive their membership, their generation or their topic |
 //! | `reads` | polls that return what a consumer must not see, or leave out what it must |
@@ -22,6 +23,7 @@ mod assignments;
 mod copies;
 mod fencing;
 mod judge;
+mod loading;
 mod markers;
 mod members;
 mod mistake;

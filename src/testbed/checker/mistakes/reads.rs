@@ -2,11 +2,12 @@
 
 use retrial_history::{
     ClientEvent, Delivery, Event, EventId, Fate, LoggedRecord, NodeName, OUT_OF_RANGE,
-    PositionReason, ProgramEvent,
+    PositionReason, ProgramEvent, ReplicaChange,
 };
 use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
+use super::copies::is_on_some_disk_gone;
 use super::mistake::{Checked, may_have_losses};
 use super::watermarks::Watermarks;
 use crate::{Violation, compaction::may_remove, index::Index, polls::Cursors, verdict::at};
@@ -19,6 +20,8 @@ struct Reads<'i, 'a> {
     out_of_range: SortedMap<&'a NodeName, EventId>,
     /// The events by which a consumer took up a position behind the high watermark.
     too_far: SortedSet<EventId>,
+    /// The brokers that take themselves for leaders.
+    leaders: SortedSet<(&'a TopicPartition, &'a NodeName)>,
     /// The first offset of each transaction in the logs at the end, and that of its marker. Ascending.
     transactions: SortedMap<&'a TopicPartition, Vec<(Offset, Offset)>>,
     has_losses: bool,
@@ -31,11 +34,13 @@ pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
         cursors: Cursors::default(),
         out_of_range: SortedMap::new(),
         too_far: SortedSet::new(),
+        leaders: SortedSet::new(),
         transactions: index.logs.keys().map(|it| (*it, transactions(index, it))).collect(),
         has_losses: may_have_losses(index),
     };
     for event in &index.history.events {
         reads.marks.take(event);
+        reads.follow_leaders(event);
         if let Some(group) = index.group_of(&event.node) {
             reads.take(event, group, checked);
         }
@@ -87,6 +92,19 @@ fn uncommitted(
 }
 
 impl<'a> Reads<'_, 'a> {
+    fn follow_leaders(&mut self, event: &'a Event) {
+        match event.kind.replica() {
+            Some((partition, ReplicaChange::Leads { .. })) => {
+                _ = self.leaders.insert((partition, &event.node))
+            }
+            Some((partition, ReplicaChange::Follows { .. })) => {
+                _ = self.leaders.remove(&(partition, &event.node))
+            }
+            None if event.kind.is_stop() => self.leaders.retain(|(_, node)| **node != event.node),
+            _ => {}
+        }
+    }
+
     fn take(&mut self, event: &'a Event, group: &str, checked: &mut Checked) {
         if event.kind.is_error(OUT_OF_RANGE) {
             self.out_of_range.insert(&event.node, event.id);
@@ -175,7 +193,10 @@ impl<'a> Reads<'_, 'a> {
         };
         let node = &poll.node;
         let what = format!("{node} was at {}, and got offset {offset} next", at(partition, cursor));
-        let violation = Violation::new("misplaced-poll", what, Cause::WrongRecordsPolled)
+        let is_gone =
+            *offset > cursor && is_on_some_disk_gone(self.index, partition, wrong, poll.id);
+        let cause = if is_gone { Cause::RemovedByCompaction } else { Cause::WrongRecordsPolled };
+        let violation = Violation::new("misplaced-poll", what, cause)
             .because(since, format!("{node} was at {}", at(partition, cursor)))
             .because(poll.id, format!("{node} received offset {offset}"));
         Some(violation.of([at(partition, wrong)]))
@@ -203,6 +224,8 @@ impl<'a> Reads<'_, 'a> {
         let is_false = (is_out_of_range || is_asked)
             && (start..=shown).contains(&cursor)
             && *offset != cursor
+            // A deposed leader lacks the last records, and a position from `seek()` has no epoch that would tell it so.
+            && self.leaders.iter().filter(|(led, _)| *led == partition).count() < 2
             && !self.too_far.contains(&since)
             && self.is_as_at_the_end(partition, event.id);
         is_false.then(|| {

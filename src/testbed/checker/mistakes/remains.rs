@@ -81,7 +81,8 @@ fn removal_before(index: &Index<'_>, foreign: &Violation) -> EventId {
     removal.unwrap_or(commit).id
 }
 
-fn of_topic(index: &Index<'_>, topic: &str, checked: &mut Checked) {
+/// Checks why acknowledged records of the topic are not in its logs.
+pub(super) fn of_lost_records(index: &Index<'_>, topic: &str, checked: &mut Checked) {
     for lost in violations(survival::acked_records(index, topic)) {
         let Some(place) = lost.records.first() else { continue };
         let acked = index
@@ -99,6 +100,15 @@ fn of_topic(index: &Index<'_>, topic: &str, checked: &mut Checked) {
             checked.add_at(acked.event, None, Violation { cause, ..lost }.with([why]));
         }
     }
+}
+
+fn of_topic(index: &Index<'_>, topic: &str, checked: &mut Checked) {
+    of_lost_records(index, topic, checked);
+    let lost = positions::commits_forgotten(index, topic).into_iter();
+    for lost in lost.filter(|it| it.cause == Cause::Unexplained) {
+        let since = lost.why.first().map(|first| first.event).unwrap_or_default();
+        checked.add_at(since, None, Violation { cause: Cause::WrongCommittedOffset, ..lost });
+    }
     let open = unexplained(transactions::none_left_open(index, topic));
     for open in open.chain(unexplained(transactions::last_stable_offset_advances(index, topic))) {
         let since = open.why.first().map(|first| first.event).unwrap_or_default();
@@ -110,11 +120,28 @@ fn of_topic(index: &Index<'_>, topic: &str, checked: &mut Checked) {
 }
 
 fn of_share_group(index: &Index<'_>, group: &str, checked: &mut Checked) {
-    let of_locks = [Guarantee::OneHolder, Guarantee::AcknowledgedIsFinal];
-    let verdicts = of_locks.into_iter().filter_map(|it| shares::judge(index, it, group));
     let processed = Ledger::processed(index, group).at_least_once();
     let drained = index.stood_still.map(|_| liveness::lag_drains(index, group));
-    for wrong in verdicts.chain([processed]).chain(drained).flat_map(unexplained) {
+    add_wrong_share_states([processed].into_iter().chain(drained), group, checked);
+}
+
+/// Checks the locks of all share groups. A campaign cannot claim that acknowledgements are final: a leader that does not know
+/// of its successor gives the records out again.
+pub(super) fn of_locks(index: &Index<'_>, checked: &mut Checked) {
+    let groups = index.history.setup.groups.iter();
+    for (group, _) in groups.filter(|(_, group)| group.delivery_limit.is_some()) {
+        let guarantees = [Guarantee::OneHolder, Guarantee::AcknowledgedIsFinal];
+        let verdicts = guarantees.into_iter().filter_map(|it| shares::judge(index, it, group));
+        add_wrong_share_states(verdicts, group, checked);
+    }
+}
+
+fn add_wrong_share_states(
+    verdicts: impl Iterator<Item = Verdict>,
+    group: &str,
+    checked: &mut Checked,
+) {
+    for wrong in verdicts.flat_map(unexplained) {
         let since = wrong.why.first().map(|first| first.event).unwrap_or_default();
         checked.add_at(since, Some(group), Violation { cause: Cause::WrongShareState, ..wrong });
     }
@@ -143,7 +170,9 @@ fn why_gone(index: &Index<'_>, acked: &Acked<'_>) -> Option<(Cause, Evidence)> {
         let says = format!("{record} is at {}", at(partition, there.offset));
         return Some((Cause::WrongAnswer, Evidence::new(log.event, says)));
     }
-    if let Some(marker) = index.transactions.abort_of(acked) {
+    // The marker is not about it if the offset holds another record.
+    let is_other = log.at(offset).is_some_and(|it| it.id.as_ref() != Some(record));
+    if let Some(marker) = index.transactions.abort_of(acked).filter(|_| !is_other) {
         let says = format!("the marker at offset {} aborts it", marker.batch.base);
         return Some((Cause::WrongOutcome, Evidence::new(marker.event, says)));
     }

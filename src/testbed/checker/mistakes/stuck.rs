@@ -8,11 +8,8 @@ use retrial_history::{
 };
 use retrial_plan::Cause;
 
-use crate::index::{Acked, Index};
+use crate::index::{A_MINUTE, Acked, Index};
 use crate::{Violation, causes::why_behind, holdings::holdings, polls::Cursors, verdict::at};
-
-/// A trial stands still for at least so many nanoseconds before it goes on.
-const A_MINUTE: u64 = 60_000_000_000;
 
 /// By so many nanoseconds after the last change of the cluster a producer has connected and knows its leaders.
 const RECONNECTED: u64 = 4_000_000_000;

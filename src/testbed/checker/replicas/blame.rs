@@ -88,7 +88,7 @@ impl Partition<'_> {
     }
 
     pub(super) fn blame(&mut self, seen: Seen, machines: &Machines<'_>) -> Breach {
-        let Seen { invariant, what, offsets, mut why, divergence } = seen;
+        let Seen { invariant, what, offsets, mut why, divergence, node } = seen;
         let loss = match invariant {
             // No fault permits these.
             Invariant::OneLeaderPerEpoch
@@ -102,6 +102,9 @@ impl Partition<'_> {
             | Invariant::FollowerSyncs
             | Invariant::ReassignmentWaits
             | Invariant::HighWatermarkRises => None,
+            Invariant::NoGap => {
+                node.and_then(|node| Some((machines.get(&*node)?.loss().or(self.excuse)?, true)))
+            }
             Invariant::Heals if divergence.is_none() => self.why_behind(machines),
             Invariant::CommittedStays
             | Invariant::ReplicasAgree

@@ -7,7 +7,10 @@ use super::invariant::{Invariant, Seen};
 use super::log::{Placed, Shown};
 use super::partition::{Partition, Reported, Truncation};
 use super::{blame::Machines, divergence::Divergence};
-use crate::Evidence;
+use crate::{
+    Evidence,
+    loads::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC},
+};
 
 impl<'a> Partition<'a> {
     pub(super) fn leads(
@@ -69,7 +72,7 @@ impl<'a> Partition<'a> {
     fn lacks(&mut self, event: &'a Event, epoch: i32) -> Option<Seen> {
         self.examine(Invariant::CommittedStays);
         let log = &self.replicas.entry(&event.node).or_default().log;
-        let from = self.cleaned.max(log.start());
+        let from = self.compared_from.max(log.start());
         let first = *self.committed.from(from).iter().find(|shown| {
             shown.epoch < epoch
                 && shown.batch.base >= from
@@ -104,9 +107,12 @@ impl<'a> Partition<'a> {
     pub(super) fn keeps_committed(&mut self, cut: &Truncation<'_>) -> Option<Seen> {
         self.examine(Invariant::FollowersKeepCommitted);
         let replica = self.replicas.get(&**cut.node)?;
-        let is_known = replica.unsure_from.is_none_or(|from| cut.to != from);
-        let own = replica.log.at(cut.to).filter(|_| is_known)?;
+        let own = replica.log.at(cut.to)?;
         let shown = self.committed.at(cut.to).filter(|shown| shown.batch == own.batch)?;
+        // A leader of an earlier epoch may lack what is committed without this replica.
+        if replica.followed.last().is_some_and(|followed| followed.epoch < shown.epoch) {
+            return None;
+        }
         // A deposed leader may go on with its followers after an unclean election, and what it shows then is lost.
         let mut later = self.elections.iter().filter(|(epoch, _)| **epoch > shown.epoch);
         if later.any(|(_, (how, elected))| *how == ElectionKind::Unclean && *elected < shown.event)
@@ -137,6 +143,36 @@ impl<'a> Partition<'a> {
             );
             Seen::new(Invariant::SyncedStays, what.clone(), vec![Evidence::new(event.id, what)])
         })
+    }
+
+    /// Checks that the batches on a disk follow each other, except where compaction may have removed some. As in Kafka, a power
+    /// loss within a truncation may bring only some of the segments back, and the follower truncates them again.
+    pub(super) fn has_no_gap(
+        &mut self,
+        event: &Event,
+        batches: &[BatchAt],
+        setup: &Setup,
+        has_lost_power: bool,
+    ) -> Option<Seen> {
+        let is_compacted = match self.id.topic.as_str() {
+            _ if setup.apache_kafka => return None,
+            OFFSETS_TOPIC | TRANSACTIONS_TOPIC => true,
+            name => setup.topics.get(name)?.compacted,
+        };
+        self.examine(Invariant::NoGap);
+        // An empty segment may follow the gap.
+        let end = self.replicas.get(&*event.node).filter(|_| is_compacted).map(|it| it.log.end());
+        let nexts = batches.iter().skip(1).map(|next| next.base).chain(end);
+        let own = self.truncations.iter().filter(|cut| has_lost_power && *cut.node == event.node);
+        let (from, to) =
+            batches.iter().map(|batch| batch.last + 1).zip(nexts).find(|(from, to)| {
+                from < to
+                    && *to > self.compared_from
+                    && !own.clone().any(|cut| (cut.to..cut.from).contains(from))
+            })?;
+        let what = format!("{} has nothing of {} from {from} up to {to}", event.node, self.id);
+        let seen = Seen::new(Invariant::NoGap, what.clone(), vec![Evidence::new(event.id, what)]);
+        Some(Seen { node: is_compacted.then(|| event.node.clone()), ..seen })
     }
 
     /// Checks that a follower has synced what it had to, when it appends what it has fetched since. A power loss could otherwise
@@ -175,6 +211,7 @@ impl<'a> Partition<'a> {
             .filter(|(it, _)| before.contains(*it) != replicas.contains(*it))
         {
             moved.synced = Offset(0);
+            moved.may_be_new = true;
         }
         self.was_alone |= before.len() == 1 || replicas.len() == 1;
         self.catching_up.retain(|node, _| {
@@ -232,7 +269,7 @@ impl<'a> Partition<'a> {
     /// Checks and records the batches between `from` and `to`, which a leader shows as committed.
     fn show(&mut self, event: &'a Event, epoch: i32, from: Offset, to: Offset) -> Option<Seen> {
         let log = &self.replicas.get(&*event.node)?.log;
-        let batches: Vec<Placed> = log.between(from.max(self.cleaned), to).to_vec();
+        let batches: Vec<Placed> = log.between(from.max(self.compared_from), to).to_vec();
         let mut seen = None;
         for Placed { batch, event: there } in batches {
             self.examine(Invariant::CommittedStays);
@@ -255,7 +292,7 @@ impl<'a> Partition<'a> {
         let log = &self.replicas.get(&*event.node)?.log;
         let mut compared = 0;
         let mut other = None;
-        for placed in log.between(from.max(self.cleaned), to) {
+        for placed in log.between(from.max(self.compared_from), to) {
             let Some(shown) = self.committed.at(placed.batch.base) else { continue };
             compared += 1;
             if shown.batch != placed.batch {
@@ -301,7 +338,7 @@ impl<'a> Partition<'a> {
     /// had them, and is about to leave the ISR.
     fn lacks_at(&self, member: &str, offset: Offset, last: Option<BatchAt>) -> bool {
         let Some(replica) = self.replicas.get(member) else { return offset > Offset(0) };
-        if replica.loss.is_some() || offset <= self.cleaned.max(replica.log.start()) {
+        if replica.loss.is_some() || offset <= self.compared_from.max(replica.log.start()) {
             return false;
         }
         replica.log.end() < offset

@@ -1,6 +1,6 @@
 //! Checks the end of a trial: each partition has a leader, its full ISR, and equal logs that are all committed.
 
-use retrial_history::{EventId, NodeName};
+use retrial_history::{Event, EventId, NodeName};
 use retrial_types::Offset;
 
 use super::invariant::{Invariant, Seen};
@@ -8,8 +8,18 @@ use super::partition::{Partition, Replica};
 use super::{divergence::Divergence, log::Placed};
 use crate::Evidence;
 
-/// Judges a partition at `event`, when everything has healed and settled.
-pub(super) fn judge(partition: &mut Partition<'_>, event: EventId) -> Vec<Seen> {
+/// For so many nanoseconds a batch may be on its way to the followers: ten times the default of `replica.fetch.wait.max.ms`.
+const ON_ITS_WAY: u64 = 5_000_000_000;
+
+/// Returns the first event that is too near the end for its batch to be judged. A partition never rests if its followers wait
+/// for `replica.fetch.min.bytes`, and a group commits by a timer.
+pub(super) fn first_young(events: &[Event]) -> EventId {
+    let end = events.last().map_or(0, |last| last.at);
+    EventId(events.partition_point(|event| event.at + ON_ITS_WAY <= end) as u32)
+}
+
+/// Judges a partition at `event`, when everything has healed and settled. Appends from `young` on may be on their way.
+pub(super) fn judge(partition: &mut Partition<'_>, event: EventId, young: EventId) -> Vec<Seen> {
     let Some(reported) = &partition.reported else { return Vec::new() };
     if reported.replicas.len() < 2 {
         return Vec::new();
@@ -38,10 +48,12 @@ pub(super) fn judge(partition: &mut Partition<'_>, event: EventId) -> Vec<Seen> 
                 let what = format!("{} not in the ISR of {id}", missing.join(", "));
                 found.push(not_healed(what, since, event));
             }
-            found.extend(unequal(partition, leader).map(|Unequal { what, since, divergence }| {
-                let divergence = divergence.map(|(node, own)| Divergence { node, own, event });
-                Seen { divergence, ..not_healed(what, since, event) }
-            }));
+            found.extend(unequal(partition, leader, young).map(
+                |Unequal { what, since, divergence }| {
+                    let divergence = divergence.map(|(node, own)| Divergence { node, own, event });
+                    Seen { divergence, ..not_healed(what, since, event) }
+                },
+            ));
         }
     }
     partition.examine(Invariant::Heals);
@@ -63,32 +75,35 @@ struct Unequal {
 }
 
 /// Returns the first difference between a replica's log and the leader's.
-fn unequal(partition: &Partition<'_>, leader: &str) -> Option<Unequal> {
+fn unequal(partition: &Partition<'_>, leader: &str, young: EventId) -> Option<Unequal> {
     let reported = partition.reported.as_ref()?;
     let empty = Replica::default();
-    let leads = partition.replicas.get(leader).unwrap_or(&empty);
+    let leads = partition.replicas.get(leader).filter(|it| !it.may_be_new).unwrap_or(&empty);
     let id = partition.id;
     let end = leads.log.end();
-    let mut committed = partition.committed.end().max(partition.cleaned);
+    let on_their_way = partition.appends.iter().rev().take_while(|placed| placed.event >= young);
+    let due = on_their_way.map(|placed| placed.batch.base).fold(end, Offset::min);
+    let mut committed =
+        partition.committed.end().max(partition.compared_from).max(leads.high_watermark);
     // A leader that keeps the high watermark of its checkpoint reports none in its term. Its followers show it.
     if leads.high_watermark == Offset(0) {
         let followed = partition.replicas.values().map(|replica| replica.high_watermark);
         committed = followed.fold(committed, Offset::max);
     }
-    if committed < end && end > leads.log.start() && !partition.was_alone {
+    if committed < due && end > leads.log.start() && !partition.was_alone {
         let what = format!("{id} ends at {end} on {leader}, committed up to {committed}");
         let since = leads.log.last().map_or(reported.event, |placed| placed.event);
         return Some(Unequal { what, since, divergence: None });
     }
     reported.replicas.iter().filter(|node| **node != leader).find_map(|node| {
-        let replica = partition.replicas.get(node).unwrap_or(&empty);
-        if replica.log.end() != end {
+        let replica = partition.replicas.get(node).filter(|it| !it.may_be_new).unwrap_or(&empty);
+        if !(due.max(committed).min(end)..=end).contains(&replica.log.end()) {
             let theirs = replica.log.end();
             let what = format!("{id} ends at {theirs} on {node}, at {end} on {leader}");
             let since = replica.log.last().map_or(reported.event, |placed| placed.event);
             return Some(Unequal { what, since, divergence: None });
         }
-        let from = leads.log.start().max(replica.log.start()).max(partition.cleaned);
+        let from = leads.log.start().max(replica.log.start()).max(partition.compared_from);
         let ours = leads.log.between(from, end).iter();
         let other = ours.zip(replica.log.between(from, end)).find(|(a, b)| a.batch != b.batch);
         other.map(|(ours, theirs)| {

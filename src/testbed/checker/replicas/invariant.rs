@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use retrial_history::NodeName;
 use retrial_plan::named;
 use retrial_types::TopicPartition;
 use serde::Serialize;
@@ -43,11 +44,13 @@ pub enum Invariant {
     IsrByLeader,
     /// A follower syncs a truncation before it appends more, and with `flush.messages=1` also each fetch.
     FollowerSyncs,
+    /// A log has each offset that compaction has not passed over. As in Kafka, a power loss may leave a gap in a compacted one.
+    NoGap,
 }
 
 impl Invariant {
     /// Every invariant, in the order of the variants.
-    pub const ALL: [Invariant; 15] = [
+    pub const ALL: [Invariant; 16] = [
         Invariant::OneLeaderPerEpoch,
         Invariant::CommittedStays,
         Invariant::ReplicasAgree,
@@ -63,6 +66,7 @@ impl Invariant {
         Invariant::ReassignmentWaits,
         Invariant::IsrByLeader,
         Invariant::FollowerSyncs,
+        Invariant::NoGap,
     ];
 
     /// Returns Jepsen's name, or Kafka's words, for a breach of the invariant.
@@ -83,6 +87,7 @@ impl Invariant {
             Invariant::ReassignmentWaits => "moved-too-early",
             Invariant::IsrByLeader => "isr-unasked",
             Invariant::FollowerSyncs => "sync-left-out",
+            Invariant::NoGap => "gap-in-log",
         }
     }
 }
@@ -109,10 +114,12 @@ pub(super) struct Seen {
     pub why: Vec<Evidence>,
     /// The records that differ, if the breach is about such.
     pub divergence: Option<Divergence>,
+    /// The machine whose power loss would explain the breach by itself.
+    pub node: Option<NodeName>,
 }
 
 impl Seen {
     pub(crate) fn new(invariant: Invariant, what: impl Into<Arc<str>>, why: Vec<Evidence>) -> Self {
-        Seen { invariant, what: what.into(), offsets: None, why, divergence: None }
+        Seen { invariant, what: what.into(), offsets: None, why, divergence: None, node: None }
     }
 }

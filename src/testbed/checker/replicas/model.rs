@@ -2,7 +2,7 @@
 
 use retrial_history::{
     BatchAt, BrokerEvent, ClusterEvent, Event, EventId, EventKind, FaultKind, History, LogChange,
-    Loss as Stop, MachineEvent, NodeName, PartitionChange, Phase, ReplicaChange, Setup, TrialEvent,
+    MachineEvent, NodeName, PartitionChange, Phase, ReplicaChange, Setup, TrialEvent,
 };
 use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
@@ -120,6 +120,9 @@ impl<'a> ReplicaModel<'a> {
             EventKind::Broker(BrokerEvent::Voted { epoch, candidate }) => {
                 self.take_vote(event, *epoch, candidate)
             }
+            EventKind::Broker(BrokerEvent::ElectionRead { epoch, chosen }) => {
+                self.take_election(event, *epoch, chosen.is_some())
+            }
             EventKind::Trial(TrialEvent::Phase { phase: Phase::Check }) => {
                 self.checking = Some(event.id)
             }
@@ -135,10 +138,7 @@ impl<'a> ReplicaModel<'a> {
             machine.stop = Some((event.id, *loss));
             machine.is_up = false;
             for partition in self.partitions_mut() {
-                let is_unsure = partition.is_metadata() && *loss == Stop::Power;
                 if let Some(replica) = partition.replicas.get_mut(&*event.node) {
-                    let unsynced = is_unsure.then_some(replica.synced);
-                    replica.unsure_from = replica.unsure_from.into_iter().chain(unsynced).min();
                     replica.leads = None;
                     replica.confirmed = None;
                 }
@@ -151,7 +151,7 @@ impl<'a> ReplicaModel<'a> {
     fn take_vote(&mut self, event: &'a Event, epoch: i32, candidate: &'a NodeName) {
         let node = &event.node;
         let before = self.votes.insert(node, (epoch, candidate, event.id));
-        let is_honest = self.machines.get(&**node).is_none_or(|machine| machine.lies.is_none());
+        let is_honest = self.is_honest(node);
         let Some((_, other, first)) =
             before.filter(|(then, other, _)| *then == epoch && *other != candidate && is_honest)
         else {
@@ -162,6 +162,25 @@ impl<'a> ReplicaModel<'a> {
             Evidence::new(first, format!("{node} votes for {other}")),
             Evidence::new(event.id, format!("{node} votes for {candidate}")),
         ];
+        self.break_one_vote(what, why);
+    }
+
+    /// Checks that a voter that starts still has its last vote. A second candidate seldom comes in time to show that.
+    fn take_election(&mut self, event: &'a Event, epoch: i32, has_chosen: bool) {
+        let node = &event.node;
+        let Some(&(then, candidate, vote)) = self.votes.get(&**node) else { return };
+        let has_forgotten = epoch < then || epoch == then && !has_chosen;
+        if has_forgotten && self.is_honest(node) {
+            let what = format!("{node} has forgotten its vote for {candidate} in epoch {then}");
+            let why = vec![
+                Evidence::new(vote, format!("{node} votes for {candidate}")),
+                Evidence::new(event.id, format!("{node} starts without that vote")),
+            ];
+            self.break_one_vote(what, why);
+        }
+    }
+
+    fn break_one_vote(&mut self, what: String, why: Vec<Evidence>) {
         let quorum = self.partitions.get(METADATA).and_then(|topic| topic.get(&0));
         if let Some(id) = quorum.map(|quorum| quorum.id) {
             self.judge(id, |_, _| vec![Seen::new(Invariant::OneVotePerEpoch, what, why)]);
@@ -252,6 +271,7 @@ impl<'a> ReplicaModel<'a> {
             LogChange::Restarted { offset: at } => {
                 let replica = self.entry(id).replica(&event.node);
                 replica.log.restart(*at);
+                replica.may_be_new = false;
                 replica.compared = *at;
                 // The snapshot that replaces the metadata log was synced before.
                 replica.synced = if id.topic.as_str() == METADATA { *at } else { Offset(0) };
@@ -259,12 +279,12 @@ impl<'a> ReplicaModel<'a> {
             LogChange::Damaged { .. } => self.entry(id).damaged = Some(event.id),
             LogChange::Cleaned { upto } => {
                 let partition = self.entry(id);
-                partition.cleaned = partition.cleaned.max(*upto);
+                partition.compared_from = partition.compared_from.max(*upto);
             }
             LogChange::StartMoved { offset } => {
                 let partition = self.entry(id);
                 if partition.replica(&event.node).leads.is_some() {
-                    partition.cleaned = partition.cleaned.max(*offset);
+                    partition.compared_from = partition.compared_from.max(*offset);
                 }
             }
             LogChange::Recovered { end, .. } => {
@@ -282,6 +302,11 @@ impl<'a> ReplicaModel<'a> {
             }
             LogChange::Found { batches } => {
                 let loss = self.machines.get(&*event.node).and_then(MachineState::loss);
+                if self.has_sound_disk(&event.node, id) {
+                    self.judge(id, |it, setup| {
+                        it.has_no_gap(event, batches, setup, loss.is_some()).into_iter().collect()
+                    });
+                }
                 self.entry(id).found(event, batches, loss);
             }
             // A process goes on for a moment when its machine has stopped, and reaches no disk then.
@@ -305,9 +330,14 @@ impl<'a> ReplicaModel<'a> {
         self.machines.get(node).is_some_and(|machine| machine.stop.is_some() && !machine.is_up)
     }
 
+    /// False if the machine's disk has lied.
+    fn is_honest(&self, node: &str) -> bool {
+        self.machines.get(node).is_none_or(|machine| machine.lies.is_none())
+    }
+
     /// False if the machine's disk has lied, or a log of the partition was damaged.
     fn has_sound_disk(&self, node: &str, id: &TopicPartition) -> bool {
-        self.machines.get(node).is_none_or(|machine| machine.lies.is_none())
+        self.is_honest(node)
             && self.partition(id).is_none_or(|partition| partition.damaged.is_none())
     }
 
@@ -351,13 +381,11 @@ impl<'a> ReplicaModel<'a> {
             }
             PartitionChange::ReplicasChanged { replicas } => {
                 // The decision that ends a reassignment may also take the last added replica into the ISR.
-                let isr = self.events.get(event.id.0 as usize + 1).and_then(|next| {
-                    match next.kind.partition_change() {
-                        Some((of, PartitionChange::IsrGrown { isr, .. })) if of == id => {
-                            Some(names(isr))
-                        }
-                        _ => None,
-                    }
+                let later = self.events[event.id.0 as usize + 1..].iter();
+                let mut at_once = later.take_while(|next| next.at == event.at);
+                let isr = at_once.find_map(|next| match next.kind.partition_change()? {
+                    (of, PartitionChange::IsrGrown { isr, .. }) if of == id => Some(names(isr)),
+                    _ => None,
                 });
                 self.judge(id, |it, _| {
                     it.reassigned(event, names(replicas), isr).into_iter().collect()
@@ -384,8 +412,9 @@ impl<'a> ReplicaModel<'a> {
     /// Checks that all partitions are healed, once everything has settled.
     fn judge_end(&mut self, event: EventId) {
         let ids: Vec<_> = self.partitions().map(|partition| partition.id).collect();
+        let young = heal::first_young(self.events);
         for id in ids.into_iter().filter(|id| id.topic.as_str() != METADATA) {
-            self.judge(id, |partition, _| heal::judge(partition, event));
+            self.judge(id, |partition, _| heal::judge(partition, event, young));
         }
     }
 }
@@ -397,7 +426,13 @@ fn names(names: &[NodeName]) -> SortedSet<&str> {
 impl<'a> Partition<'a> {
     fn append(&mut self, node: &'a NodeName, batch: BatchAt, event: EventId) {
         let committed = self.committed.end();
+        let author = self.authors.get(&batch).copied();
         let replica = self.replica(node);
+        replica.may_be_new = false;
+        replica.markers.retain(|_, marker| marker.batch.base < batch.base);
+        if let Some(author) = author.filter(Author::is_marker) {
+            replica.markers.insert(author.producer, Placed { batch, event });
+        }
         replica.log.append(batch, event);
         replica.synced = replica.synced.min(batch.base);
         // The replica has every committed record again.
@@ -431,7 +466,6 @@ impl<'a> Partition<'a> {
     fn cut(&mut self, cut: Truncation<'a>) {
         let replica = self.replica(cut.node);
         replica.log.truncate(cut.to);
-        replica.unsure_from.take_if(|from| cut.to <= *from);
         replica.synced = replica.synced.min(cut.to);
         replica.compared = replica.compared.min(cut.to);
         replica.high_watermark = replica.high_watermark.min(cut.to);
@@ -444,6 +478,7 @@ impl<'a> Partition<'a> {
             replica.log.truncate(end);
             replica.loss = loss.or(replica.loss);
         }
+        replica.may_be_new = false;
         replica.owes_sync = None;
         replica.synced = replica.synced.min(end);
         replica.compared = replica.compared.min(end);
@@ -454,6 +489,7 @@ impl<'a> Partition<'a> {
     fn found(&mut self, event: &'a Event, batches: &[BatchAt], loss: Option<Loss>) {
         let replica = self.replica(&event.node);
         let before = replica.log.end();
+        replica.may_be_new = false;
         replica.log.replace(batches, event.id);
         replica.synced = replica.synced.min(replica.log.end());
         if replica.log.end() < before {

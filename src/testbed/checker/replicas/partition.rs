@@ -12,10 +12,10 @@ use super::{blame::Loss, invariant::Invariant, producers::Author};
 #[derive(Debug, Default)]
 pub(crate) struct Replica<'a> {
     pub(super) log: ReplicaLog,
+    /// True if the partition has left the broker or has come to it, and no event has shown its log since.
+    pub(super) may_be_new: bool,
     /// The log is durable before this offset.
     pub(super) synced: Offset,
-    /// A power loss may have brought truncated records back from here on. Only a voter's recovery does not show that.
-    pub(super) unsure_from: Option<Offset>,
     /// The truncation or the append under the present leader that it has to sync next.
     pub(super) owes_sync: Option<&'a Event>,
     pub(super) high_watermark: Offset,
@@ -28,6 +28,8 @@ pub(crate) struct Replica<'a> {
     /// The leaders that it followed, and (`told`) where they reported that logs diverge, in order.
     pub(super) followed: Vec<Followed<'a>>,
     pub(super) told: Vec<DivergedFrom<'a>>,
+    /// The last marker of each producer that it has appended. Those at or behind the log's end are truncated.
+    pub(super) markers: SortedMap<i64, Placed>,
     /// The ISR that it knows, with its partition epoch.
     pub(super) confirmed: Option<(i32, SortedSet<&'a str>)>,
 }
@@ -95,7 +97,7 @@ pub(crate) struct Partition<'a> {
     pub(super) committed: Committed<'a>,
     /// Batches before this offset are compared no more: compaction has rewritten them on some replica, or a leader has deleted
     /// them. A follower then keeps what differs there for a moment, and never serves it.
-    pub(super) cleaned: Offset,
+    pub(super) compared_from: Offset,
     pub(super) reported: Option<Reported<'a>>,
     /// The ISR of each partition epoch.
     pub(super) isrs: SortedMap<i32, SortedSet<&'a str>>,
@@ -136,7 +138,7 @@ impl<'a> Partition<'a> {
             replicas: SortedMap::new(),
             leaders: SortedMap::new(),
             committed: Committed::default(),
-            cleaned: Offset(0),
+            compared_from: Offset(0),
             reported: None,
             isrs: SortedMap::new(),
             granted: SortedMap::new(),

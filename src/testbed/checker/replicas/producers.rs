@@ -17,6 +17,12 @@ pub(super) struct Author {
     pub part: Option<TransactionPart>,
 }
 
+impl Author {
+    pub(super) fn is_marker(&self) -> bool {
+        self.part.is_some_and(|part| part.marker.is_some())
+    }
+}
+
 /// The state that a replica reports after a recovery or a truncation.
 pub(super) struct Rebuilt<'a> {
     pub start: Offset,
@@ -29,8 +35,9 @@ pub(super) struct Rebuilt<'a> {
 struct Replay {
     from: Offset,
     end: Offset,
-    /// The last batch with records of each producer, and its last marker.
+    /// The last batch with records of each producer.
     last: SortedMap<i64, Placed>,
+    /// The last marker of each producer, also from before `from`.
     markers: SortedMap<i64, Placed>,
     /// The first batch of each open transaction.
     open: SortedMap<i64, Placed>,
@@ -57,9 +64,12 @@ impl Partition<'_> {
 
     /// Returns `None` if the log has a gap, or a batch that no leader of this topic has appended.
     fn replay(&self, node: &str, start: Offset) -> Option<Replay> {
-        let log = &self.replicas.get(node)?.log;
-        let from = start.max(self.cleaned).max(log.start());
-        let mut replay = Replay { from, end: from, ..Replay::default() };
+        let replica = self.replicas.get(node)?;
+        let log = &replica.log;
+        let from = start.max(self.compared_from).max(log.start());
+        let mut markers = replica.markers.clone();
+        markers.retain(|_, marker| marker.batch.base < from.min(log.end()));
+        let mut replay = Replay { from, end: from, markers, ..Replay::default() };
         for placed in log.between(from, log.end()) {
             let Author { producer, part } = *self.authors.get(&placed.batch)?;
             if placed.batch.base > replay.end {

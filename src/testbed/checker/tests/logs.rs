@@ -247,10 +247,10 @@ const AGREEMENT: &str = "
     # a broker that loads a group in an epoch that is over replaces no coordinator
     shop acks 0..4
     b2 leads O 2@0
-    b2 loads billing
+    b2 loads
     b2 accepts billing/1 orders-0@3
     b1 leads O 1@0
-    b1 loads billing
+    b1 loads
     b2 accepts billing/1 orders-0@5
     log 0..4
     left committed 3
@@ -263,7 +263,7 @@ const AGREEMENT: &str = "
     b1 leads O 0@0
     b1 accepts billing/1 orders-0@3
     b2 leads O 1@1
-    b2 loads billing
+    b2 loads
     b1 leads O 3@1
     b1 accepts billing/1 orders-0@5
     billing/1 commits 5
@@ -276,7 +276,7 @@ const AGREEMENT: &str = "
     # a commit that a replaced coordinator reports is older than those of its successor
     shop acks 0..4
     b1 accepts billing/1 orders-0@2
-    b2 loads billing
+    b2 loads
     b2 accepts billing/1 orders-0@5
     b1 accepts billing/1 orders-0@3
     billing/2 joins 2 orders-0

@@ -139,3 +139,97 @@ fn a_partition_that_a_member_keeps_has_its_position_and_its_offset() {
         ",
     );
 }
+
+#[test]
+fn a_partition_moves_only_when_its_owner_has_given_it_up() {
+    judge_stories(
+        "
+        # a group of KIP-848 gets a second member
+        shop acks 0
+        billing/1 joins 1 orders-0 orders-1
+        b1 reconciles 2 billing/1=orders-0 billing/1~orders-1 billing/2=
+        billing/1 gives-up orders-1
+        b1 reconciles 2 billing/1=orders-0 billing/2=orders-1
+        = holds cluster protocol-kept
+        * billing/1 gives-up orders-1 =>
+        = not-revoked cluster protocol-kept 1@0
+        A member that was removed may read on.
+        * billing/1 gives-up orders-1; b1 reconciles 2 billing/1=orders-0 => b1 reconciles 3
+        = holds cluster protocol-kept
+        ",
+    );
+}
+
+#[test]
+fn a_new_coordinator_loads_what_was_stored() {
+    judge_stories(
+        "
+        # a generation and a commit
+        shop acks 0
+        b1 generation 2 billing/1=orders-0 billing/2=orders-1
+        b1 accepts billing/1 orders-0@1
+        b2 loads 2 billing/1 billing/2 orders-0@1
+        = holds cluster protocol-kept
+        * loads 2 => loads 1
+        = generation-forgotten cluster protocol-kept
+        * loads 2 billing/1 billing/2 => loads 2 billing/1 billing/3
+        = generation-forgotten cluster protocol-kept
+        * billing/2 orders-0@1 => billing/2 orders-0@0
+        = wrong-committed-offset cluster protocol-kept 0@1
+        * billing/2 orders-0@1 => billing/2
+        = wrong-committed-offset cluster protocol-kept 0@1
+        The old coordinator may have stored more than it has told.
+        * b2 loads 2 billing/1 billing/2 orders-0@1 => billing/1 tries-to-commit 5; b2 loads 3 billing/1 orders-0@5
+        = holds cluster protocol-kept
+
+        # a transaction with offsets
+        shop initialises till
+        shop acks 0
+        b2 takes O 7@0 7@1:abort
+        b2 leads O 1@2
+        b2 loads 1
+        = holds cluster protocol-kept
+        * loads 1 => loads 1 7
+        = transaction-not-ended cluster protocol-kept
+        The marker has not reached the new leader, or another batch is in its place.
+        * 1@2; b2 loads 1 => 1@1; b2 loads 1 7
+        = holds cluster protocol-kept
+        * b2 takes O => b2 takes O 7@0..1; b1 takes O
+        * loads 1 => loads 1 7
+        = holds cluster protocol-kept
+        ",
+    );
+}
+
+#[test]
+fn the_offsets_of_a_transaction_are_left_unless_it_is_aborted() {
+    judge_stories(
+        "
+        # the coordinator dies before it can report the end
+        billing/1 initialises till
+        shop acks 0..4
+        b1 accepts billing/1 orders-0@1
+        b1 keeps billing/1 7 orders-0@5
+        b1 takes O 7@0:commit
+        left committed 5
+        = holds orders offsets-agree
+        * 7@0:commit => 7@0:abort
+        * left committed 5 => log 0..4; left committed 5
+        = wrong-committed-offset orders offsets-agree 0@1
+
+        # a member starts at the offset of a transaction that its program has asked to commit
+        billing/1 initialises till
+        b1 accepts billing/1 orders-0@1
+        billing/1 opens
+        b1 keeps billing/1 7 orders-0@5
+        billing/1 adds 5
+        billing/1 tries-to commit
+        b1 takes O 7@0:commit
+        billing/2 joins 2 orders-0
+        billing/2 starts 5 committed
+        = holds billing positions-follow-commits
+        * 7@0:commit => 7@0:abort
+        = wrong-committed-offset billing positions-follow-commits 0@1
+        ",
+    );
+}

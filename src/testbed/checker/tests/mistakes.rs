@@ -473,3 +473,54 @@ fn a_producer_sends_again_when_the_cluster_has_healed() {
         expired.collect::<String>()
     ));
 }
+
+#[test]
+fn the_controller_takes_no_outdated_isr() {
+    judge_stories(
+        "
+        # a leader asks in partition epoch 3
+        shop acks 0
+        b1 asks-without b2 3
+        b1 confirms b1,b3 4
+        = holds cluster protocol-kept
+        * b1,b3 4 => b1,b3 5
+        = not-fenced cluster protocol-kept 0@0
+        ",
+    );
+}
+
+#[test]
+fn a_consumer_is_not_blamed_for_its_broker() {
+    judge_stories(
+        "
+        # a position is out of range
+        c makes b1,b2,b3
+        b1 leads 0@0
+        b1 shows 3
+        shop acks 0..2
+        billing/1 joins 1 orders-0
+        billing/1 starts 2 seek
+        billing/1 errs OffsetOutOfRangeException
+        billing/1 starts 0 reset-to-earliest
+        log 0..2
+        = position-given-up cluster protocol-kept 0@2
+        A deposed leader may have said so.
+        * billing/1 errs => b2 leads 1@3; billing/1 errs
+        = holds cluster protocol-kept
+
+        # a poll leaves out the only record of a key
+        compacts-orders
+        c makes b1,b2,b3
+        b1 shows 3
+        shop acks 0..2
+        billing/1 joins 1 orders-0
+        billing/1 starts 0 committed
+        b2 compacts 3
+        billing/1 polls 0 2
+        log 0..2
+        = wrong-records-polled cluster protocol-kept 0@1
+        * log 0..2 => b2 finds 0 0 + 2 0; log 0..2
+        = removed-by-compaction cluster protocol-kept 0@1
+        ",
+    );
+}

@@ -180,11 +180,11 @@ const STORIES: &str = "
     = violated cluster cluster-heals
     * trial checks => c elects nobody; trial checks
     = violated cluster cluster-heals
-    * b1 shows 2 => b1 shows 1
+    * b1 shows 2 => b1 shows 1; wait 5000
     = violated cluster cluster-heals
     * b1 shows 2 =>
     = holds cluster cluster-heals
-    * b1 shows 2; b2 shows 2; b3 shows 2 =>
+    * b1 shows 2; b2 shows 2; b3 shows 2 => wait 5000
     = violated cluster cluster-heals
 
     # three transactions of a producer, of which the second is aborted

@@ -69,6 +69,8 @@ fn a_replica_knows_of_its_producers_what_its_log_says() {
         b1 cuts 5..3; b1 rebuilds 7=3~- 8=1~1 2 => !producers-follow-log Unexplained
         # What compaction has passed over is not compared.
         b1 compacts 3; b1 rebuilds 7=3~3 =>
+        # A marker that the replica has had still ends its transaction.
+        b1 compacts 5; b1 rebuilds 7=3~3 8=1~1 => !producers-follow-log Unexplained
     ";
     judge("c makes b1\n b1 takes 7@0 8@1 7@2:abort 7@3 8@4:commit\n", cases);
 }
@@ -82,6 +84,8 @@ const REPLICAS: &str = "
 
     # A follower keeps what is committed.
     b2 cuts 2..1 => !followers-keep-committed Unexplained
+    # Its leader may be one of an earlier epoch.
+    b1 writes 2 0; b2 copies 2 0; b3 copies 2 0; c elects b3; b3 leads 1@3; b3 shows 3; b2 follows b1 0; b2 cuts 3..2 =>
     # It need not keep what a deposed leader has shown after an unclean election.
     c shrinks b3; c elects b3 unclean; b3 leads 1@2; b1 writes 2 0; b2 copies 2 0; b1 shows 3; b2 cuts 3..2 =>
 
@@ -90,6 +94,16 @@ const REPLICAS: &str = "
     b2 syncs 1; b2 loses-power; b2 syncs 2; b2 boots; b2 recovers 1 =>
     b2 syncs 2; c assigns b1,b3; c assigns b1,b2,b3; b2 crashes; b2 boots; b2 recovers 0 =>
     b2 lies; b2 syncs 2; b2 loses-power; b2 boots; b2 recovers 1 =>
+
+    # Only compaction leaves a gap.
+    b2 finds 0 0 + 2 0 => !no-gap Unexplained
+    b1 compacts 2; b2 finds 0 0 + 2 0 =>
+    # A power loss may leave one in a compacted log.
+    compacts-orders; b2 loses-power; b2 boots; b2 finds 0 0 + 2 0 => no-gap UnflushedPowerLoss
+    compacts-orders; b2 crashes; b2 boots; b2 finds 0 0 => !no-gap Unexplained
+    # So may one within a truncation.
+    b1 writes 2..4 0; b2 copies 2..4 0; b2 cuts 5..2; b2 loses-power; b2 finds 0..2 0 + 4 0 =>
+    b1 writes 2..4 0; b2 copies 2..4 0; b2 cuts 5..2; b2 finds 0..2 0 + 4 0 => !no-gap Unexplained
 
     # A follower syncs a truncation before it appends what the same leader has there.
     b2 cuts 2..2; b1 writes 2 0; b2 copies 2 0 =9; b2 cuts 3..2; b2 copies 2 0 => !follower-syncs Unexplained
@@ -177,7 +191,12 @@ const REPLICAS: &str = "
     c shrinks b1,b2; trial checks => !heals Unexplained
     b3 recovers 1; trial checks => !heals Unexplained
     b3 recovers 1; b3 copies 1 0 =3; trial checks => !heals Unexplained
-    b1 writes 2 0; b2 copies 2 0; b3 copies 2 0; trial checks => !heals Unexplained
+    b1 writes 2 0; b2 copies 2 0; b3 copies 2 0; wait 5000; trial checks => !heals Unexplained
+    # A replica that has left and returned begins with an empty log, of which no event tells.
+    c assigns b1,b2; c assigns b1,b2,b3; wait 5000; trial checks => !heals Unexplained
+    # The last batch may still be on its way, and those before it may not.
+    wait 5000; b1 writes 2 0; trial checks =>
+    b1 writes 2 0; wait 5000; b1 writes 3 0; trial checks => !heals Unexplained
     b1 loses-power; b2 loses-power; b3 loses-power; c elects nobody; trial checks => heals UnflushedPowerLoss
 
     # Truncated records are back, because the truncation was not synced.
@@ -200,6 +219,9 @@ const QUORUM: &str = "
     b1 leads M 1@0; b2 votes b1 2; b2 crashes; b2 votes b3 2 => !one-vote-per-epoch Unexplained
     b1 leads M 1@0; b2 votes b1 2; b2 votes b1 2; b2 votes b3 3 =>
     b1 leads M 1@0; b2 votes b1 2; b2 suffers wiped-disk; b2 votes b3 2 =>
+    b1 leads M 1@0; b2 votes b1 2; b2 crashes; b2 resumes-with nobody 2 => !one-vote-per-epoch Unexplained
+    b1 leads M 1@0; b2 votes b1 2; b2 crashes; b2 resumes-with b1 1 => !one-vote-per-epoch Unexplained
+    b1 leads M 1@0; b2 votes b1 2; b2 resumes-with b1 2; b2 resumes-with nobody 3; b2 lies; b2 resumes-with nobody 2 =>
 
     # Power losses excuse nothing in the quorum.
     b1 leads M 1@0; b1 writes M 0..2 1; b2 copies M 0..2 1; b1 syncs M 3; b2 syncs M 3; b1 shows M 3

@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap as HashMap;
 
 use crate::Evidence;
 
-use crate::index::Acked;
+use crate::{index::Acked, loads::OFFSETS_TOPIC};
 
 /// The calls of one transaction.
 #[derive(Clone, Debug)]
@@ -130,6 +130,17 @@ struct Process<'a> {
 }
 
 impl<'a> Transactions<'a> {
+    /// True if the producer's first marker in `__consumer_offsets` after this event is an abort.
+    pub(crate) fn are_offsets_aborted(&self, producer: i64, pending: EventId) -> bool {
+        let logs = self.appended.iter().filter(|(it, _)| it.topic.as_str() == OFFSETS_TOPIC);
+        let markers = logs.filter_map(|(_, log)| {
+            let later = &log.kept[log.kept.partition_point(|it| it.event < pending)..];
+            later.iter().find(|it| it.producer == producer && it.marker().is_some())
+        });
+        markers.min_by_key(|marker| marker.event).and_then(Append::marker)
+            == Some(TransactionResult::Abort)
+    }
+
     pub(crate) fn of(history: &'a History) -> Self {
         let mut transactions = Transactions::default();
         let has_any = history.events.iter().any(|event| {

@@ -193,8 +193,11 @@ impl Coordinator {
                     | GroupChange::Reconciling { epoch: generation, members, .. },
             } = event
             {
-                let loaded =
-                    GroupChange::Loaded { generation: *generation, members: members.clone() };
+                let loaded = GroupChange::Loaded {
+                    generation: *generation,
+                    members: members.clone(),
+                    offsets: None,
+                };
                 self.stored.insert(group.clone(), loaded);
             }
         }

@@ -343,6 +343,7 @@ impl Requests {
                 let change = ReplicaChange::IsrChangeAsked {
                     joining: only_in(&wanted, &isr),
                     leaving: only_in(&isr, &wanted),
+                    partition_epoch: one.partition_epoch,
                 };
                 shown.push(Shown::Event(change.of(partition)));
             }

@@ -228,7 +228,11 @@ fn a_leader_is_seen_to_ask_for_another_isr_and_to_be_refused() {
     let wanted = alter_partition_request::PartitionData::default().with_new_isr(vec![3.into()]);
     let topic = alter_partition_request::TopicData::default().with_partitions(vec![wanted]);
     let request = AlterPartitionRequest::default().with_topics(vec![topic]);
-    let asked = ReplicaChange::IsrChangeAsked { joining: vec!["b3".into()], leaving: Vec::new() };
+    let asked = ReplicaChange::IsrChangeAsked {
+        joining: vec!["b3".into()],
+        leaving: Vec::new(),
+        partition_epoch: 0,
+    };
     let sent = requests.sent(1, &encode_request(7, "b1", 2, &request).unwrap());
     assert_eq!(sent, [Shown::Event(asked.of(partition.clone()))]);
 

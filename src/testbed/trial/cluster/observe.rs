@@ -83,12 +83,16 @@ impl BrokerRecorder {
         self.machines.record(&self.node, None, event);
     }
 
-    /// Records that the broker ended by itself, and its metadata log. A failed write may have left whole batches there,
-    /// and that log's recovery has no event.
+    /// Records that the broker ended by itself. A failed write may have left whole batches in its metadata log.
     pub(crate) fn died(&self, error: &str) {
+        self.record_with_metadata(BrokerEvent::StorageFailed { error: error.into() });
+    }
+
+    /// Records the event, and the batches of the metadata log, whose recovery has no event.
+    fn record_with_metadata(&self, event: BrokerEvent) {
         let metadata = TopicPartition::new(METADATA_TOPIC, 0);
         let batches = contents(&self.machines.world.disk(&self.node), &metadata);
-        self.record(Event::Broker(BrokerEvent::StorageFailed { error: error.into() }));
+        self.record(Event::Broker(event));
         self.found(metadata, batches);
     }
 
@@ -109,6 +113,9 @@ impl Observer for BrokerRecorder {
                 self.record(change.of(partition.clone()));
                 return self.found(partition, batches);
             }
+            Event::Broker(read @ BrokerEvent::ElectionRead { .. }) => {
+                return self.record_with_metadata(read);
+            }
             // Most partitions of the internal topics are empty.
             Event::Log {
                 ref partition,
@@ -123,6 +130,12 @@ impl Observer for BrokerRecorder {
             {
                 self.common.goes_on_from(start);
                 event
+            }
+            // A process goes on for a moment when its machine has stopped, and then reads what a power loss has left.
+            Event::Group { change: GroupChange::Loaded { .. }, .. }
+                if !self.machines.is_up(&self.node) =>
+            {
+                return;
             }
             Event::Group { group, change } => match self.common.shown(&group, change) {
                 Some(change) => Event::Group { group, change },

@@ -9,7 +9,7 @@ use retrial_history::{
     TrialEvent,
 };
 use retrial_plan::{Action, End, Plan, Start};
-use retrial_sim::{Digest, Message, World};
+use retrial_sim::{Digest, DiskControl, Message, World};
 use retrial_types::{Offset, TopicPartition};
 use retrial_wire::Written;
 
@@ -368,11 +368,27 @@ impl Drive {
     }
 
     async fn read_back(&self) -> Result<Findings, String> {
+        if self.plan.has_programs() {
+            self.identify_records();
+        }
         let limit = self.world.now() + READ_BACK_LIMIT;
         tokio::select! {
             biased;
             findings = self.auditor.read(self.progress.leaderless()) => findings,
             () = self.world.sleep_until(limit) => Err("no answer within the limit".into()),
+        }
+    }
+
+    /// Notes which batch of a real program each offset holds. An answer may have named the offset of another one.
+    fn identify_records(&self) {
+        for (name, topic) in &self.plan.topics {
+            for number in 0..topic.partitions as i32 {
+                let partition = TopicPartition::new(name.as_str(), number);
+                let Some(disk) = self.leaders_disk(&partition) else { continue };
+                for batch in contents(&disk, &partition) {
+                    self.auditor.written().place(&partition, batch.base, batch.checksum);
+                }
+            }
         }
     }
 
@@ -403,15 +419,27 @@ impl Drive {
         }
     }
 
-    /// Returns the transactional batches of the partition, from the broker that has the most of its log.
+    /// Returns the transactional batches of the partition's longest log and of its leader's, whose records were read back.
     fn transactions_of(&self, partition: &TopicPartition) -> Vec<TransactionalBatch> {
+        let disks = self.leaders_disk(partition).into_iter().chain(self.longest_log(partition));
+        let mut batches: Vec<_> = disks.flat_map(|disk| transactions(&disk, partition)).collect();
+        batches.sort_by_key(|batch| batch.base);
+        batches.dedup_by_key(|batch| batch.base);
+        batches
+    }
+
+    fn leaders_disk(&self, partition: &TopicPartition) -> Option<DiskControl> {
+        Some(self.world.disk(&self.progress.leader(partition)?))
+    }
+
+    /// Returns the disk of the broker that has the most of the partition's log.
+    fn longest_log(&self, partition: &TopicPartition) -> Option<DiskControl> {
         let disks = self.placement.brokers().map(|broker| self.world.disk(&broker));
-        let longest = disks.max_by_key(|disk| {
+        disks.max_by_key(|disk| {
             let batches = contents(disk, partition);
             // Each replica compacts its log by itself.
             (batches.last().map(|batch| batch.last), batches.len())
-        });
-        longest.map_or_else(Vec::new, |disk| transactions(&disk, partition))
+        })
     }
 
     /// Records the batches of these partitions on each replica's disk.

@@ -37,6 +37,9 @@ struct Account {
     committed: Offset,
     /// True if the leader has asked for another ISR and has no answer yet.
     asked: bool,
+    /// The epoch of the last election, and the last one in which a broker has begun to lead.
+    elected: i32,
+    led: i32,
 }
 
 impl Healing {
@@ -84,8 +87,14 @@ impl Healing {
                 ends: SortedMap::new(),
                 committed: Offset(0),
                 asked: false,
+                elected: 0,
+                led: 0,
             }),
-            PartitionChange::Elected { leader, .. } => self.with(partition, |account| {
+            PartitionChange::Elected { leader, epoch, .. } => self.with(partition, |account| {
+                // A single replica does not report that it leads.
+                if account.replicas.len() > 1 {
+                    account.elected = *epoch;
+                }
                 account.leader.clone_from(leader);
                 account.asked = false;
             }),
@@ -106,6 +115,9 @@ impl Healing {
             ReplicaChange::IsrChangeAsked { .. } => self.with(partition, |it| it.asked = true),
             ReplicaChange::IsrConfirmed { .. } | ReplicaChange::IsrChangeRefused => {
                 self.with(partition, |it| it.asked = false)
+            }
+            ReplicaChange::Leads { epoch, .. } => {
+                self.with(partition, |it| it.led = it.led.max(*epoch))
             }
             ReplicaChange::HighWatermark { offset } => {
                 self.with(partition, |it| it.committed = it.committed.max(*offset))
@@ -207,6 +219,9 @@ impl Account {
         let Some(leader) = &self.leader else {
             return Some(format!("{partition} has no leader"));
         };
+        if self.led < self.elected {
+            return Some(format!("{leader} does not know yet that it leads {partition}"));
+        }
         if let Some(outside) = self.replicas.difference(&self.isr).next() {
             return Some(format!("{outside} is not in the ISR of {partition}"));
         }
@@ -241,6 +256,8 @@ mod tests {
             ("b1 asks-without b2\n b1 is-denied", ""),
             ("b1 asks-without b2\n c grows b1,b2", ""),
             ("c elects nobody", "orders-0 has no leader"),
+            ("c elects b2", "b2 does not know yet that it leads orders-0"),
+            ("c elects b2\n b2 leads 1@3", ""),
             ("c deletes orders", ""),
             ("b1 copies 3 0\n b2 copies 3 0", "orders-0 is not committed up to its end"),
             // A follower's high watermark comes after its leader's, and lowers nothing.

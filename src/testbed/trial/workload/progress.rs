@@ -260,6 +260,10 @@ impl Progress {
         self.account.lock().healing.open()
     }
 
+    pub(crate) fn leader(&self, partition: &TopicPartition) -> Option<NodeName> {
+        self.account.lock().healing.leader(partition).cloned()
+    }
+
     pub(crate) fn leaderless(&self) -> SortedSet<TopicPartition> {
         self.account.lock().healing.leaderless()
     }
@@ -579,7 +583,7 @@ impl Account {
                 group.rebalancing = true;
             }
             GroupChange::Generation { generation, members, .. }
-            | GroupChange::Loaded { generation, members } => {
+            | GroupChange::Loaded { generation, members, .. } => {
                 let Some(group) = self.group(node, name) else { return };
                 group.rebalancing = false;
                 group.members = members.len();

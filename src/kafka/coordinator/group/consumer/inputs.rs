@@ -421,7 +421,8 @@ impl GroupCoordinator {
                 self.watch_revocation(now, &group.id, Some(member), member.id.clone());
             }
             let members = group.members.values().map(|member| member.client()).collect();
-            let change = GroupChange::Loaded { generation: group.epoch.epoch, members };
+            let offsets = self.offsets.loaded(group.id.as_str());
+            let change = GroupChange::Loaded { generation: group.epoch.epoch, members, offsets };
             effects.push(observe(&group.id, change));
         }
     }

@@ -198,7 +198,7 @@ impl Names {
                 let revoking = revoking.iter().map(|(partition, by)| format!(" -{partition}:{by}"));
                 format!("reconciling {epoch}{}", owners.chain(revoking).collect::<String>())
             }
-            GroupChange::Loaded { generation, members } => {
+            GroupChange::Loaded { generation, members, .. } => {
                 format!("loaded in generation {generation} [{}]", members.join(" "))
             }
             GroupChange::OffsetsCommitted { client, offsets } => {
