@@ -90,6 +90,12 @@ fn late_settings(plan: &mut Plan, name: &str, chosen: &TopicPlan, replace: bool)
         return None;
     }
     let config = std::mem::replace(&mut topic.config, chosen.config.clone());
+    // As in Kafka, a follower never appends a fetch that is larger than a segment, which an older segment may give it.
+    topic.config.extend(
+        config
+            .get_key_value("internal.segment.bytes")
+            .map(|(name, size)| (name.clone(), size.clone())),
+    );
     Some(Action::AlterConfig { topic: name.into(), config, replace })
 }
 

@@ -181,6 +181,10 @@ fn unclean() -> impl Strategy<Value = Plan> {
             Guarantee::LagDrains,
         ];
         keep_claims(&mut plan, |guarantee| kept.contains(&guarantee));
+        // The crash and a loss of power together may lose commits all the same.
+        if plan.steps.iter().any(|step| matches!(step.action, Action::PowerLoss { .. })) {
+            keep_claims(&mut plan, |guarantee| guarantee != Guarantee::LagDrains);
+        }
         plan
     })
 }

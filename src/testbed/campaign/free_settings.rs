@@ -44,10 +44,7 @@ pub(super) const SECTIONS: &[Section] = &[
     // With version 2 a leader asks the coordinator in any case.
     Section {
         side: Side::Broker,
-        fits: |plan, _| {
-            plan.has_transactions()
-                && plan.behaviour.changed().all(|(switch, _)| switch.key != "transaction-version")
-        },
+        fits: |plan, _| plan.has_transactions() && has_last_transaction_version(plan),
         rows: &["transaction.partition.verification.enable=false"],
     },
     Section {
@@ -132,8 +129,16 @@ pub(super) const SECTIONS: &[Section] = &[
             "max.block.ms=1000|5000",
             "queue.buffering.max.messages=5|50",
             "request.timeout.ms=500|3000",
-            "retries=1|10",
         ],
+    },
+    // With transaction version 1 a last retry that fails in a commit leaves a gap, which no new epoch closes. As in Java, each
+    // later commit then fails in the same way.
+    Section {
+        side: Side::Producer,
+        fits: |plan, _| {
+            !is_claimed(plan, Guarantee::WritesAccepted) && has_last_transaction_version(plan)
+        },
+        rows: &["retries=1|10"],
     },
     Section { side: Side::Consumer, fits: |_, _| true, rows: CLIENTS },
     Section { side: Side::Consumer, fits: |_, _| true, rows: FETCHES },
@@ -314,6 +319,10 @@ fn has_step(plan: &Plan, is_wanted: fn(&Action) -> bool) -> bool {
 /// True if a step deletes the topic.
 pub(super) fn is_deleted(plan: &Plan, topic: &str) -> bool {
     plan.steps.iter().any(|step| step.action == Action::DeleteTopic { topic: topic.into() })
+}
+
+fn has_last_transaction_version(plan: &Plan) -> bool {
+    plan.behaviour.changed().all(|(switch, _)| switch.key != "transaction-version")
 }
 
 fn has_true_clocks(plan: &Plan) -> bool {

@@ -362,6 +362,19 @@ fn promises(plan: &Plan, flavour: Flavour, has_twin: bool) -> Vec<Expectation> {
     {
         promises.retain(|promise| *promise != holds(Guarantee::LagDrains, GROUP));
     }
+    // A static member that restarts in the middle of a cooperative rebalance leaves partitions without an owner, as in Kafka.
+    let mut protocols = flavour.deployed.into_iter().chain([flavour.protocol]);
+    let is_cooperative = protocols.any(|it| it == Protocol::Classic("cooperative-sticky"));
+    if flavour.is_static && is_cooperative {
+        use Guarantee::{EffectAtLeastOnce, LagDrains, ProcessedAtLeastOnce};
+        let lost = [ProcessedAtLeastOnce, EffectAtLeastOnce, LagDrains].map(|it| holds(it, GROUP));
+        promises.retain(|promise| !lost.contains(promise));
+    }
+    // A rebalance that begins again empties the assignments, and an upgrade then gives away what cooperative members still have.
+    if flavour.deployed.is_some() && is_cooperative {
+        let lost = [Guarantee::OneOwner, Guarantee::LosersCannotCommit].map(|it| holds(it, GROUP));
+        promises.retain(|promise| !lost.contains(promise));
+    }
     // Twins get the same partitions in the same generation.
     promises.retain(|promise| !has_twin || *promise != holds(Guarantee::OneOwner, GROUP));
     promises

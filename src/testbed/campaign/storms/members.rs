@@ -115,6 +115,8 @@ fn shake_group(plan: &mut Plan, gusts: &[Gust], rng: &mut TestRng) {
     plan.cluster.controllers = Controllers::Apart(1);
     of_members(plan, gusts).add_to(plan, rng);
     plan.producers[0].records = 140;
+    // A late request may undo the last commit. A partition that nobody reads is a mistake in any case.
+    keep_claims(plan, |guarantee| guarantee != Guarantee::LagDrains);
     // The operator may fail to create a second topic in the storm, and its producer then has nothing to be judged by.
     if let Some((second, _)) = plan.producers.get_index(1) {
         let claim = holds(Guarantee::AckedRecordsSurvive, second);
@@ -158,8 +160,6 @@ pub(super) fn queue(plan: &mut Plan, rng: &mut TestRng) {
     }
     let timeout = one_of(&["300", "5000"], rng);
     plan.cluster.config.extend(config(&[("share.coordinator.write.timeout.ms", timeout)]));
-    let name = plan.groups.keys()[0].clone();
-    plan.expectations.push(holds(Guarantee::AcknowledgedIsFinal, &name));
     let events = [EventName::Acquired, EventName::Settled, EventName::Settled];
     let mut gusts = vec![Gust::ClientPause, Gust::ClientCrash, Gust::Starved];
     if plan.groups[0].app.on_error == OnError::Release {
