@@ -294,3 +294,10 @@ proptest! {
         bodies::directory(ended, &edits);
     }
 }
+
+/// This edit makes the leader epoch of a partition negative.
+#[test]
+fn a_damaged_leader_epoch_fails_no_assertion() {
+    let change = Change::Reseal { batch: 235, at: 205, bytes: vec![255; 4] };
+    bodies::directory(Ended::Clean, &[Edit { file: 214, change }]);
+}

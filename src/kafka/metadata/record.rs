@@ -178,6 +178,8 @@ pub enum RecordError {
     NotText,
     #[error("metadata record says {value} where {field} is meant")]
     Value { field: &'static str, value: i8 },
+    #[error("metadata record gives a partition the leader epoch {0}")]
+    LeaderEpoch(i32),
     #[error("metadata record is followed by {0} stray bytes")]
     Stray(usize),
 }

@@ -237,6 +237,14 @@ fn take_partition_id(input: &mut &[u8]) -> Result<(i32, Uuid), RecordError> {
     Ok((take_i32(input)?, take_id(input)?))
 }
 
+/// A replica begins in epoch -1, and its epoch never falls.
+fn take_leader_epoch(input: &mut &[u8]) -> Result<i32, RecordError> {
+    match take_i32(input)? {
+        epoch @ ..-1 => Err(RecordError::LeaderEpoch(epoch)),
+        epoch => Ok(epoch),
+    }
+}
+
 fn take_partition(input: &mut &[u8], version: u32) -> Result<MetadataRecord, RecordError> {
     let (partition, topic_id) = take_partition_id(input)?;
     let mut image = PartitionImage {
@@ -245,7 +253,7 @@ fn take_partition(input: &mut &[u8], version: u32) -> Result<MetadataRecord, Rec
         removing: take_brokers(input)?,
         adding: take_brokers(input)?,
         leader: BrokerId(take_i32(input)?),
-        leader_epoch: LeaderEpoch(take_i32(input)?),
+        leader_epoch: LeaderEpoch(take_leader_epoch(input)?),
         partition_epoch: PartitionEpoch(take_i32(input)?),
         directories: if version > 0 { take_ids(input)? } else { Vec::new() },
         recovery: LeaderRecoveryState::Recovered,

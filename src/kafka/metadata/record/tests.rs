@@ -66,7 +66,7 @@ fn registration() -> impl Strategy<Value = BrokerRegistration> {
 
 fn partition() -> impl Strategy<Value = PartitionImage> {
     let lists = (brokers(), brokers(), brokers(), brokers(), brokers(), brokers());
-    let numbers = (-1..4i32, any::<i32>(), any::<i32>());
+    let numbers = (-1..4i32, -1..=i32::MAX, any::<i32>());
     (lists, numbers, vec(id(), 0..3), recovery()).prop_map(
         |(lists, (leader, leader_epoch, partition_epoch), directories, recovery)| {
             let (replicas, isr, removing, adding, eligible, last_known_eligible) = lists;
