@@ -5,7 +5,7 @@ use retrial_plan::Cause;
 use retrial_types::TopicPartition;
 
 use super::{Reason, words::shown};
-use crate::{Evidence, index::Index};
+use crate::{Evidence, holdings::holdings, index::Index};
 
 /// For so many nanoseconds after a link was slowed a request may still arrive that its sender has given up.
 const STILL_LATE: u64 = 10_000_000_000;
@@ -64,7 +64,7 @@ fn rebalance_forgotten(
 ) -> Option<Reason> {
     let mut load = None;
     let mut rebalance = None;
-    let (last, owners) = last_changes(index, group).find_map(|(event, change)| {
+    let (last, _) = last_changes(index, group).find_map(|(event, change)| {
         match change {
             GroupChange::Loaded { .. } => load = Some(event),
             GroupChange::RebalanceStarted { .. } => rebalance = Some(event),
@@ -82,8 +82,10 @@ fn rebalance_forgotten(
         Evidence::new(last.id, format!("{group} became a classic group, and began to rebalance")),
         Evidence::new(load.id, format!("{} loaded it as stable", load.node)),
     ];
-    (is_downgrade && owners.iter().all(|(it, _)| it != partition))
-        .then(|| Reason::new(Cause::NeverAssigned, why))
+    // The stored assignment may also name a member that was never told of it.
+    let held = holdings(index, &index.history.events, group);
+    let is_read = held.get(partition).into_iter().flatten().any(|it| it.ended.is_none());
+    (is_downgrade && !is_read).then(|| Reason::new(Cause::NeverAssigned, why))
 }
 
 /// Checks whether the last generation took the partition from a static member, and another process took its place before it
