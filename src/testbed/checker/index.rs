@@ -443,6 +443,12 @@ impl<'a> Index<'a> {
         }
     }
 
+    /// Returns what the event says about the group, unless it is of a coordinator that another one has replaced.
+    pub(super) fn decided<'e>(&self, event: &'e Event, group: &str) -> Option<&'e GroupChange> {
+        let (of, change) = event.kind.group()?;
+        (**of == *group && !self.overtaken.contains(&event.id)).then_some(change)
+    }
+
     /// Returns the group, or reader, whose member runs on the machine.
     pub(super) fn group_of(&self, node: &str) -> Option<&'a str> {
         self.group_of.get(node).copied()

@@ -12,12 +12,6 @@ use super::holdings::{Holding, changes_holdings, ends_holding, holdings};
 use super::index::Index;
 use super::verdict::{Breaches, Verdict, Violation};
 
-/// Returns what the event says about the group, unless it is of a coordinator that another one has replaced.
-fn decided<'a>(index: &Index<'_>, event: &'a Event, group: &str) -> Option<&'a GroupChange> {
-    let (of, change) = event.kind.group()?;
-    (**of == *group && !index.overtaken.contains(&event.id)).then_some(change)
-}
-
 /// Checks that no member gives up a partition that its coordinator leaves with it, only to get it back.
 pub(super) fn only_moved_partitions_stop(index: &Index<'_>, group: &str) -> Verdict {
     let mut examined = 0;
@@ -66,7 +60,7 @@ fn needless_end<'a>(
     if between.any(|it| it.node == ended.node && (it.kind.is_stop() || withdrawal(it).is_some())) {
         return None;
     }
-    let owners = before.iter().rev().find_map(|event| decided(index, event, group)?.owners())?;
+    let owners = before.iter().rev().find_map(|event| index.decided(event, group)?.owners())?;
     owners.iter().any(|(owned, owner)| owned == partition && *owner == ended.node).then_some(ended)
 }
 
@@ -81,7 +75,7 @@ pub(super) fn losers_cannot_commit(index: &Index<'_>, group: &str) -> Verdict {
     let mut open: Vec<(&NodeName, &[OffsetReach], Option<Loss<'_>>)> = Vec::new();
     for event in &index.history.events {
         // A group without members accepts any client's commits.
-        if matches!(decided(index, event, group), Some(GroupChange::Generation { members, .. }) if members.is_empty())
+        if matches!(index.decided(event, group), Some(GroupChange::Generation { members, .. }) if members.is_empty())
         {
             claims.clear();
             open.clear();
@@ -179,7 +173,7 @@ fn undisturbed_restart<'a>(
     let (earlier, later) = events.split_at(stop.id.0 as usize);
     let before = earlier.iter().rfind(is_join)?;
     let after = later.iter().find(is_join)?;
-    let settled = earlier.iter().rev().find_map(|event| match decided(index, event, group)? {
+    let settled = earlier.iter().rev().find_map(|event| match index.decided(event, group)? {
         GroupChange::Generation { generation, .. } => Some((event.id, *generation)),
         _ => None,
     });
@@ -197,7 +191,7 @@ fn undisturbed_restart<'a>(
     // The moments at which the coordinator heard of this member.
     let mut own = None;
     for event in &events[since.0.min(before.id.0) as usize..after.id.0 as usize] {
-        let disturbs = match decided(index, event, group) {
+        let disturbs = match index.decided(event, group) {
             Some(
                 GroupChange::MemberJoined { client, .. }
                 | GroupChange::MemberLeft { client, reason: RemovalReason::Left(_), .. },

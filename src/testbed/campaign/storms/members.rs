@@ -115,7 +115,8 @@ fn shake_group(plan: &mut Plan, gusts: &[Gust], rng: &mut TestRng) {
     plan.cluster.controllers = Controllers::Apart(1);
     of_members(plan, gusts).add_to(plan, rng);
     plan.producers[0].records = 140;
-    // A late request may undo the last commit. A partition that nobody reads is a mistake in any case.
+    // The coordinator accepts a delayed OffsetCommit after a newer one, so lag may stay. `protocol-kept` still fails if the group
+    // assigns a partition to no member.
     keep_claims(plan, |guarantee| guarantee != Guarantee::LagDrains);
     // The operator may fail to create a second topic in the storm, and its producer then has nothing to be judged by.
     if let Some((second, _)) = plan.producers.get_index(1) {

@@ -49,10 +49,8 @@ fn last_changes<'a>(
     index: &Index<'a>,
     group: &str,
 ) -> impl Iterator<Item = (&'a Event, &'a GroupChange)> {
-    index.history.events.iter().rev().filter_map(move |event| {
-        let (of, change) = event.kind.group()?;
-        (**of == *group && !index.overtaken.contains(&event.id)).then_some((event, change))
-    })
+    let events = index.history.events.iter().rev();
+    events.filter_map(move |event| Some((event, index.decided(event, group)?)))
 }
 
 /// Checks whether a group went back to the classic protocol without an owner for the partition, and its coordinator moved before
@@ -77,7 +75,7 @@ fn rebalance_forgotten(
         && matches!(last.kind.group()?.1, GroupChange::Generation { .. })
         && last_changes(index, group)
             .any(|(_, it)| matches!(it, GroupChange::Reconciling { is_mixed: true, .. }));
-    let load = load?;
+    let load = load.filter(|_| is_downgrade)?;
     let why = [
         Evidence::new(last.id, format!("{group} became a classic group, and began to rebalance")),
         Evidence::new(load.id, format!("{} loaded it as stable", load.node)),
@@ -85,7 +83,7 @@ fn rebalance_forgotten(
     // The stored assignment may also name a member that was never told of it.
     let held = holdings(index, &index.history.events, group);
     let is_read = held.get(partition).into_iter().flatten().any(|it| it.ended.is_none());
-    (is_downgrade && !is_read).then(|| Reason::new(Cause::NeverAssigned, why))
+    (!is_read).then(|| Reason::new(Cause::NeverAssigned, why))
 }
 
 /// Checks whether the last generation took the partition from a static member, and another process took its place before it

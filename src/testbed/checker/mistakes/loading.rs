@@ -34,11 +34,7 @@ pub(super) fn check(index: &Index<'_>, checked: &mut Checked) {
 fn first_wrong_load(index: &Index<'_>, group: &str) -> Option<Violation> {
     let mut last = None;
     index.history.events.iter().find_map(|event| {
-        let (of, change) = event.kind.group()?;
-        if **of != *group || index.overtaken.contains(&event.id) {
-            return None;
-        }
-        match change {
+        match index.decided(event, group)? {
             GroupChange::Generation { generation, members, .. }
             | GroupChange::Reconciling { epoch: generation, members, .. } => {
                 // An empty group may be deleted, or count from the start with another protocol.

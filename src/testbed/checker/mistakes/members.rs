@@ -82,8 +82,7 @@ fn taken_from_its_owner(index: &Index<'_>, group: &str) -> Option<Violation> {
                 reading.extend(partitions.iter().map(|partition| ((node, partition), event.id)));
             }
         }
-        let change = event.kind.group().filter(|(of, _)| ***of == *group);
-        match change.filter(|_| !index.overtaken.contains(&event.id)).map(|(_, change)| change) {
+        match index.decided(event, group) {
             Some(GroupChange::MemberJoined { client, .. }) => {
                 reading.retain(|(member, _), _| **member != **client)
             }
