@@ -22,7 +22,9 @@ pub use event::{Event, EventId, EventKind};
 pub use fault::FaultKind;
 pub use ledger::{Entries, Entry, Ledgers};
 pub use message::Message;
-pub use program::{Delivery, NO_ANSWER, PROGRAM_FAILED, ProgramEvent, UNTRACED_EFFECT};
+pub use program::{
+    Delivery, NO_ANSWER, PROGRAM_FAILED, ProgramEvent, UNTRACED_EFFECT, Uncertainty,
+};
 pub use record::{LoggedRecord, RecordId};
 pub use recorder::{History, Recorder, Watcher};
 pub use retrial_events::{
@@ -32,6 +34,6 @@ pub use retrial_events::{
     ReplicaChange, Settlement, SharedRecords, TransactionChange, TransactionPart,
 };
 pub use retrial_types::TransactionResult;
-pub use setup::{GroupSetup, ProducerSetup, Setup, TopicSetup};
+pub use setup::{EffectSetup, GroupSetup, ProducerSetup, Setup, TopicSetup};
 pub use transactions::{Fate, Fates, decided};
 pub use trial::{Loss, MachineEvent, Phase, TrialEvent};

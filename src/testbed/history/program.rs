@@ -26,6 +26,18 @@ pub struct Delivery {
     pub record: Option<RecordId>,
 }
 
+/// State of a real program that could not be observed. Verdicts that depend on it are unknown.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Uncertainty {
+    /// Which record an effect belongs to.
+    Effects,
+    /// Which records the client returned to the application, and why it fetched from an offset.
+    Positions,
+    /// Whether equal records are one send or several.
+    Sends,
+}
+
 /// An act of the program around a client.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
@@ -74,6 +86,16 @@ pub enum ProgramEvent {
     TransactionEnding { result: TransactionResult },
     /// The call ended.
     TransactionEnded { result: TransactionResult, outcome: Outcome },
+    /// A real program showed one of its group's effects for a record that it had received.
+    ///
+    /// `effect` indexes [`GroupSetup::effects`](crate::GroupSetup::effects). If the effect is a record in a topic, `output`
+    /// identifies that record, and the effect counts once for each committed copy of it in the log.
+    Observed { effect: usize, of: Delivery, output: Option<RecordId> },
+    /// A real program sent `copy` to a topic that it consumes itself, such as a retry topic. It is the same piece of work
+    /// as the record `of`.
+    Forwarded { of: Delivery, copy: RecordId },
+    /// Retrial would have to guess something about a real program. `reason` says what, and ends with the remedy.
+    Uncertain { about: Uncertainty, reason: Arc<str> },
 }
 
 impl ProgramEvent {
@@ -86,6 +108,9 @@ impl ProgramEvent {
             | ProgramEvent::ProcessingFailed { partition, .. }
             | ProgramEvent::Effect { partition, .. }
             | ProgramEvent::HandedOff { partition, .. } => Some(partition),
+            ProgramEvent::Observed { of, .. } | ProgramEvent::Forwarded { of, .. } => {
+                Some(&of.partition)
+            }
             _ => None,
         }
     }

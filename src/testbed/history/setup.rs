@@ -82,6 +82,8 @@ pub struct GroupSetup {
     pub members: Vec<Arc<str>>,
     /// The effect that the application leaves in the sink, if any.
     pub effect: EffectKind,
+    /// The effects by which a real program shows its work, in the order of the scenario; empty for simulated members.
+    pub effects: Vec<EffectSetup>,
     /// True if its members are real programs.
     pub program: bool,
     /// False for a real program that the scenario gives no `effect`: the history does not show on which records it has worked.
@@ -102,4 +104,15 @@ pub struct GroupSetup {
     pub is_eager: bool,
     /// `share.delivery.count.limit`, if it is a share group.
     pub delivery_limit: Option<i16>,
+}
+
+/// One of the effects of a real program.
+#[derive(Clone, PartialEq, Debug)]
+pub struct EffectSetup {
+    /// How the scenario describes it: `line "charged {record}"`.
+    pub name: Arc<str>,
+    /// True if it completes a record in place of all required effects, as a dead-letter topic does.
+    pub is_alternative: bool,
+    /// True if it is a printed line, which a kill can hide while it is in the program's buffer.
+    pub is_printed: bool,
 }

@@ -33,6 +33,8 @@ sentences! {
         Step { step } "step {} fires", step + 1;
         StoodStill { what } "nothing new comes: {what}";
         NoProgress { what } "no progress: {what}";
+        CutOff { client, what } "stops waiting for {client}: {what}";
+        SetupFailed { client, what } "set-up error of {client}: {what}";
     }
     EventKind::Machine(event), event: MachineEvent {
         Started { incarnation } "started, incarnation {incarnation}";
@@ -157,6 +159,9 @@ sentences! {
         OffsetsSent { offsets, outcome } "adds {} to the transaction: {}", reach(offsets), ended(outcome);
         TransactionEnding { result } "asks for the transaction to be {result}";
         TransactionEnded { result, outcome } "transaction {result}: {}", ended(outcome);
+        Observed { effect, of } "effect {} of {}@{}", effect + 1, of.partition, of.offset;
+        Forwarded { of, copy } "forwards {}@{} as {copy}", of.partition, of.offset;
+        Uncertain { reason } "uncertain: {reason}";
     }
     EventKind::Final(event), event: FinalEvent {
         Transactions { partition, last_stable } "{partition} can be read up to {last_stable} with read_committed";

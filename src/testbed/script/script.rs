@@ -99,6 +99,7 @@ fn setup(text: &str) -> Setup {
         Some((Arc::clone(member), id))
     });
     let billing = GroupSetup {
+        effects: Vec::new(),
         topics: vec!["orders".into()],
         instance_ids: statics.collect(),
         members,
