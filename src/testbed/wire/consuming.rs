@@ -362,7 +362,7 @@ impl Wire {
                 let delivery = Delivery {
                     partition: partition.clone(),
                     offset: record.offset,
-                    record: self.written.identity(partition, &batch, &record),
+                    record: self.written.identify(partition, (&record).into()),
                 };
                 self.consuming.seen.add(delivery.clone(), record.key, record.value);
                 records.push(delivery);

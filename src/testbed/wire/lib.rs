@@ -12,6 +12,7 @@
 
 mod consuming;
 mod frames;
+mod identity;
 mod producing;
 mod reconciling;
 mod seen;
@@ -23,6 +24,7 @@ mod wire;
 mod written;
 
 pub use frames::Frames;
+pub use identity::Stored;
 pub use seen::{Mention, Untraced};
 pub use wire::Wire;
 pub use written::Written;

@@ -11,6 +11,7 @@ use retrial_protocol::batch::{Batch, Batches};
 use retrial_types::{Offset, TopicPartition};
 
 use crate::Wire;
+use crate::identity::{Stored, Transmission};
 use crate::wire::{About, failure};
 
 #[derive(Default)]
@@ -27,7 +28,7 @@ pub(crate) struct Sending {
     partition: TopicPartition,
     checksum: u32,
     base_sequence: i32,
-    records: Vec<RecordId>,
+    records: Vec<Transmission>,
     /// How often it was sent.
     attempt: u32,
     /// Why the last attempt failed.
@@ -41,7 +42,7 @@ impl Sending {
 
     /// Returns the ends of its records, whose offsets begin at `base`.
     fn ended(&self, outcome: Outcome, base: Option<Offset>) -> impl Iterator<Item = EventKind> {
-        (0..).zip(self.records.clone()).map(move |(index, record)| {
+        (0..).zip(self.records.clone()).map(move |(index, Transmission { id: record, .. })| {
             let partition = Some(self.partition.clone());
             let offset = base.map_or(Offset(-1), |base| base + index);
             ProgramEvent::SendEnded { record, outcome: outcome.clone(), partition, offset }.into()
@@ -117,19 +118,22 @@ impl Wire {
             let partition = partition.clone();
             let retry = ClientEvent::BatchRetried { partition, base_sequence, attempt, error };
             self.events.push(retry.into());
+            known.records.iter().for_each(|it| self.written.sent(&known.partition, it.clone()));
             return Some(known.clone());
         }
         let mut records = Vec::new();
         for record in batch.records().ok()?.flatten() {
             let id = self.written.next(&self.machine);
+            let content = Stored::from(&record).content();
             let key = record.key.as_deref().and_then(|key| str::from_utf8(key).ok());
             let topic = partition.topic.0.clone();
             let sent = ProgramEvent::Sent { record: id.clone(), topic, key: key.map(Into::into) };
             self.events.push(sent.into());
             self.producing.values.extend(record.value.map(|value| (id.clone(), value)));
-            records.push(id);
+            let sent = Transmission { id, content, timestamp: record.timestamp };
+            self.written.sent(partition, sent.clone());
+            records.push(sent);
         }
-        self.written.add(partition, checksum, records.clone());
         let sending = Sending {
             partition: partition.clone(),
             checksum,
@@ -169,7 +173,9 @@ impl Wire {
             Some(error) => self.events.extend(sending.ended(Outcome::Failed { error }, None)),
             None => {
                 let base = Offset(answer.base_offset);
-                self.written.place(&sending.partition, base, sending.checksum);
+                for (index, sent) in (0..).zip(&sending.records) {
+                    self.written.acknowledged(&sending.partition, sent, base + index);
+                }
                 self.events.extend(sending.ended(Outcome::Ok, Some(base)));
             }
         }

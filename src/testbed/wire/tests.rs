@@ -133,7 +133,9 @@ fn a_retry_is_the_same_record_and_its_offset_is_known() {
         matches!(event, EventKind::Program(ProgramEvent::SendEnded { outcome: Outcome::Ok, .. }))
     };
     assert_eq!(ended.iter().filter(|event| is_ok(event)).count(), 2);
-    let second = written.at(&"orders-0".to_owned().try_into().unwrap(), Offset(18)).unwrap();
+    let stored = retrial_protocol::batch::Batches::new(batch(17, &["anna", "ben"])).next();
+    let second = stored.unwrap().unwrap().records().unwrap().nth(1).unwrap().unwrap();
+    let second = written.identify(&TopicPartition::new("orders", 0), (&second).into()).unwrap();
     assert_eq!(second.to_string(), "billing/1#1");
 }
 

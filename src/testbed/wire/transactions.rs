@@ -35,6 +35,7 @@ impl Wire {
         response: &InitProducerIdResponse,
     ) {
         let Some(transactional_id) = id else { return };
+        self.written.note_transactions();
         let outcome = outcome(response.error_code);
         self.events
             .push(ProgramEvent::TransactionsInitialised { transactional_id, outcome }.into());

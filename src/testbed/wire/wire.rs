@@ -74,6 +74,7 @@ impl Answer {
 impl Wire {
     /// Makes the wire of a machine, whose name its records get. `written` has the records of all machines.
     pub fn new(machine: Arc<str>, written: Arc<Written>) -> Self {
+        written.note_program();
         Wire {
             connections: BTreeMap::new(),
             topics: Topics::default(),

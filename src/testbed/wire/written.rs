@@ -1,16 +1,14 @@
 //! The knowledge that all real programs of a trial share: the identities of their records, and the settings that show in their
 //! requests.
-//!
-//! Simulated clients write a record's identity into a header. Those of other programs are known by their batch, whose
-//! checksum stays the same from the producer to its readers, or by the offset that the leader gave them.
 
 use retrial_env::Lock;
 use std::{sync::Arc, time::Duration};
 
 use retrial_history::{ProducerSetup, RecordId, Setup};
-use retrial_protocol::batch::{Batch, Record};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
+
+use crate::identity::{Identities, Stored, Transmission};
 
 /// The records that all programs of a trial wrote.
 #[derive(Debug, Default)]
@@ -18,8 +16,11 @@ pub struct Written(Lock<Known>);
 
 #[derive(Debug, Default)]
 struct Known {
-    by_batch: HashMap<(TopicPartition, u32), Vec<RecordId>>,
-    by_offset: HashMap<(TopicPartition, Offset), RecordId>,
+    partitions: HashMap<TopicPartition, Identities>,
+    /// True once a real program has started.
+    has_programs: bool,
+    /// True once a real program has used a transactional id.
+    has_transactions: bool,
     /// The number of records that each machine has written, over all starts of its program.
     counts: HashMap<Arc<str>, u64>,
     producers: SortedMap<Arc<str>, ProducerSetup>,
@@ -83,46 +84,38 @@ impl Written {
         }
     }
 
-    /// Returns the records of a batch that was sent before.
-    pub(crate) fn batch(&self, partition: &TopicPartition, checksum: u32) -> Option<Vec<RecordId>> {
-        self.0.lock().by_batch.get(&(partition.clone(), checksum)).cloned()
+    pub(crate) fn note_program(&self) {
+        self.0.lock().has_programs = true;
     }
 
-    pub(crate) fn add(&self, partition: &TopicPartition, checksum: u32, records: Vec<RecordId>) {
-        self.0.lock().by_batch.insert((partition.clone(), checksum), records);
+    pub(crate) fn note_transactions(&self) {
+        self.0.lock().has_transactions = true;
     }
 
-    /// Notes the offsets that a leader gave to a batch.
-    pub fn place(&self, partition: &TopicPartition, base: Offset, checksum: u32) {
+    /// True if a real program has used a transactional id.
+    pub fn has_transactions(&self) -> bool {
+        self.0.lock().has_transactions
+    }
+
+    /// True if this real consumer has fetched with `isolation.level=read_committed`.
+    pub fn reads_committed(&self, node: &str) -> bool {
+        self.0.lock().read_committed.contains(node)
+    }
+
+    pub(crate) fn sent(&self, partition: &TopicPartition, transmission: Transmission) {
+        self.0.lock().partitions.entry(partition.clone()).or_default().sent(transmission);
+    }
+
+    pub(crate) fn acknowledged(&self, partition: &TopicPartition, sent: &Transmission, at: Offset) {
+        self.0.lock().partitions.entry(partition.clone()).or_default().acknowledged(sent, at);
+    }
+
+    /// Returns the identity of a record that was read from a log, whether a real or a simulated client wrote it.
+    pub fn identify(&self, partition: &TopicPartition, record: Stored<'_>) -> Option<RecordId> {
         let mut known = self.0.lock();
-        let Some(records) = known.by_batch.get(&(partition.clone(), checksum)).cloned() else {
-            return;
-        };
-        for (offset, record) in (base.0..).zip(records) {
-            known.by_offset.insert((partition.clone(), Offset(offset)), record);
+        if !known.has_programs {
+            return record.header();
         }
-    }
-
-    /// Returns the record at this offset, if a real program wrote it.
-    pub fn at(&self, partition: &TopicPartition, offset: Offset) -> Option<RecordId> {
-        self.0.lock().by_offset.get(&(partition.clone(), offset)).cloned()
-    }
-
-    /// Returns the identity of a record that was read from a log.
-    pub(crate) fn identity(
-        &self,
-        partition: &TopicPartition,
-        batch: &Batch,
-        record: &Record,
-    ) -> Option<RecordId> {
-        let header = record.headers.iter().find(|header| &*header.key == RecordId::HEADER);
-        let written = header.and_then(|header| str::from_utf8(header.value.as_deref()?).ok());
-        if let Some(id) = written.and_then(|text| text.parse().ok()) {
-            return Some(id);
-        }
-        let index = usize::try_from(record.offset - batch.header.base_offset).ok()?;
-        let records = self.batch(partition, batch.header.crc);
-        let known = records.and_then(|records| records.get(index).cloned());
-        known.or_else(|| self.at(partition, record.offset))
+        known.partitions.entry(partition.clone()).or_default().identify(record)
     }
 }

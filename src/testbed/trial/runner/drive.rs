@@ -150,7 +150,7 @@ impl Drive {
             }
         };
         let auditor = Auditor::new(Arc::clone(&plan), addresses.clone(), written, apache.clone());
-        add_clients(&plan, &machines, &actors, &addresses)
+        add_clients(&plan, &machines, &actors, &addresses, auditor.written())
             .expect("the plan's client settings are checked");
         let audit = audit_program(Arc::clone(&auditor), orders, &machines, &trial);
         machines.add(trial.clone(), audit);
@@ -368,27 +368,11 @@ impl Drive {
     }
 
     async fn read_back(&self) -> Result<Findings, String> {
-        if self.plan.has_programs() {
-            self.identify_records();
-        }
         let limit = self.world.now() + READ_BACK_LIMIT;
         tokio::select! {
             biased;
             findings = self.auditor.read(self.progress.leaderless()) => findings,
             () = self.world.sleep_until(limit) => Err("no answer within the limit".into()),
-        }
-    }
-
-    /// Notes which batch of a real program each offset holds. An answer may have named the offset of another one.
-    fn identify_records(&self) {
-        for (name, topic) in &self.plan.topics {
-            for number in 0..topic.partitions as i32 {
-                let partition = TopicPartition::new(name.as_str(), number);
-                let Some(disk) = self.leaders_disk(&partition) else { continue };
-                for batch in contents(&disk, &partition) {
-                    self.auditor.written().place(&partition, batch.base, batch.checksum);
-                }
-            }
         }
     }
 

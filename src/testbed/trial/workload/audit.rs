@@ -13,7 +13,7 @@ use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use retrial_wire::Written;
 use tokio::sync::{Notify, mpsc};
 
-use super::{consume::record_id, observe::ClientRecorder, operator};
+use super::{consume::stored, observe::ClientRecorder, operator};
 use crate::apache::Apache;
 use crate::cluster::{Machines, Program};
 
@@ -83,13 +83,13 @@ impl Auditor {
         findings.take().expect("set before done")
     }
 
-    /// Returns all partitions of the plan's topics, or those that the cluster has if steps change its topics.
+    /// Returns all partitions of the plan's topics, or those that the cluster has if steps or real programs may change them.
     async fn partitions(&self, env: &Env) -> Result<Vec<TopicPartition>, ClientError> {
         use Action::{AddPartitions, CreateTopic, DeleteTopic};
         let changes = self.plan.steps.iter().any(|step| {
             matches!(step.action, CreateTopic { .. } | DeleteTopic { .. } | AddPartitions { .. })
         });
-        if changes {
+        if changes || self.plan.has_programs() {
             let admin = Admin::new(env, &self.bootstrap, AdminConfig::default());
             let all = admin.describe_topics().await?.into_iter().map(|one| one.partition);
             return Ok(all.filter(|one| !is_internal(one)).collect());
@@ -133,7 +133,7 @@ impl Auditor {
                     records.push(LoggedRecord {
                         partition: partition.clone(),
                         offset: record.offset,
-                        id: record_id(record).or_else(|| self.written.at(partition, record.offset)),
+                        id: self.written.identify(partition, stored(record)),
                         key: key.map(Into::into),
                         timestamp: record.timestamp,
                     });
@@ -141,7 +141,7 @@ impl Auditor {
             }
         }
         consumer.close(Duration::ZERO).await;
-        if self.plan.has_transactions() {
+        if self.plan.has_transactions() || self.written.has_transactions() {
             let config = ConsumerConfig {
                 isolation_level: IsolationLevel::ReadCommitted,
                 ..operator::config("audit-stable", None)

@@ -10,11 +10,10 @@ use indexmap::IndexMap;
 use retrial_client::{ClientError, Consumer, ConsumerRecord, OffsetsByPartition};
 use retrial_config::{ClientLibrary, ConsumerConfig};
 use retrial_env::{Address, Env, Instant};
-use retrial_history::{
-    ClientEvent, Delivery, PositionReason, ProgramEvent, RecordId, TransactionResult,
-};
+use retrial_history::{ClientEvent, Delivery, PositionReason, ProgramEvent, TransactionResult};
 use retrial_plan::{App, CommitEvery, LoopStep, OnError, SeekTo};
 use retrial_types::{Offset, TopicPartition};
+use retrial_wire::{Stored, Written};
 use tokio::sync::mpsc;
 
 use super::handle::{Handler, InHand, Output, Thrown};
@@ -53,6 +52,8 @@ pub(super) struct ConsumerApp {
     pub bootstrap: Vec<Address>,
     pub recorder: ClientRecorder,
     pub control: Arc<Control>,
+    /// Identifies the records of real programs.
+    pub written: Arc<Written>,
 }
 
 /// The action after a step of the loop.
@@ -340,12 +341,14 @@ impl Run {
             Ok(records) => records,
             Err(error) => return self.failed(&error).await,
         };
-        self.take(records.iter().map(|(at, record)| delivery(at, record)).collect())
+        self.take(records.iter().map(|(at, record)| self.app.delivery(at, record)).collect())
     }
 
     async fn next(&mut self) -> Next {
         match self.consumer.next_record(POLL_TIMEOUT).await {
-            Ok(next) => self.take(next.iter().map(|(at, record)| delivery(at, record)).collect()),
+            Ok(next) => {
+                self.take(next.iter().map(|(at, record)| self.app.delivery(at, record)).collect())
+            }
             Err(error) => self.failed(&error).await,
         }
     }
@@ -478,13 +481,16 @@ async fn work(mut handler: Handler, mut records: mpsc::UnboundedReceiver<InHand>
     }
 }
 
-fn delivery(partition: &TopicPartition, record: &ConsumerRecord) -> Delivery {
-    Delivery { partition: partition.clone(), offset: record.offset, record: record_id(record) }
+impl ConsumerApp {
+    fn delivery(&self, partition: &TopicPartition, record: &ConsumerRecord) -> Delivery {
+        let id = self.written.identify(partition, stored(record));
+        Delivery { partition: partition.clone(), offset: record.offset, record: id }
+    }
 }
 
-pub(super) fn record_id(record: &ConsumerRecord) -> Option<RecordId> {
-    let header = record.headers.iter().find(|header| &*header.key == RecordId::HEADER)?;
-    str::from_utf8(header.value.as_deref()?).ok()?.parse().ok()
+pub(super) fn stored(record: &ConsumerRecord) -> Stored<'_> {
+    let ConsumerRecord { offset, timestamp, key, value, headers, .. } = record;
+    Stored { offset: *offset, timestamp: *timestamp, key, value, headers }
 }
 
 /// Returns the offsets behind the records.

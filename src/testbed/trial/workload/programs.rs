@@ -5,6 +5,7 @@ use std::sync::{Arc, atomic::AtomicU64};
 use retrial_config::{ConfigError, ConsumerConfig, ProducerConfig, ProducerPolicy};
 use retrial_env::Address;
 use retrial_plan::{GroupPlan, Plan, Span};
+use retrial_wire::Written;
 
 use super::consume::{self, ConsumerApp, Reads};
 use super::produce::{self, ProducerApp};
@@ -20,6 +21,7 @@ pub(crate) fn add_clients(
     machines: &Machines,
     actors: &Actors,
     bootstrap: &[Address],
+    written: &Arc<Written>,
 ) -> Result<(), Vec<ConfigError>> {
     let policy = plan.behaviour.producer;
     for (name, producer) in plan.producers.iter().filter(|(_, plan)| !plan.is_program()) {
@@ -56,6 +58,7 @@ pub(crate) fn add_clients(
             bootstrap: bootstrap.to_vec(),
             recorder: ClientRecorder::new(machines.clone(), member.as_str().into()),
             control: actors.control(member),
+            written: Arc::clone(written),
         };
         add(machines, member, consume::program(Arc::new(app)), group.app.restart_after);
     }
@@ -72,6 +75,7 @@ pub(crate) fn add_clients(
             bootstrap: bootstrap.to_vec(),
             recorder: ClientRecorder::new(machines.clone(), name.as_str().into()),
             control: actors.control(name),
+            written: Arc::clone(written),
         };
         add(machines, name, consume::program(Arc::new(app)), reader.app.restart_after);
     }

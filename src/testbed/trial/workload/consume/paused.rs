@@ -3,7 +3,7 @@
 
 use std::{pin::pin, time::Duration};
 
-use super::{Next, Run, delivery, handle};
+use super::{Next, Run, handle};
 
 /// Timeout of a poll that returns no records.
 const SHORT_POLL: Duration = Duration::from_millis(100);
@@ -49,7 +49,9 @@ impl Run {
                 };
                 match polled {
                     Ok(records) => {
-                        more.extend(records.iter().map(|(at, record)| delivery(at, record)));
+                        more.extend(
+                            records.iter().map(|(at, record)| self.app.delivery(at, record)),
+                        );
                     }
                     Err(error) => self.app.recorder.error(&error),
                 }

@@ -11,7 +11,7 @@ use super::super::{
     handle::{Handler, InHand},
     pace::Failures,
 };
-use super::{CLOSE_TIMEOUT, ConsumerApp, Next, POLL_TIMEOUT, delivery};
+use super::{CLOSE_TIMEOUT, ConsumerApp, Next, POLL_TIMEOUT};
 use crate::cluster::Exit;
 
 struct Run {
@@ -89,7 +89,7 @@ impl Run {
         // An empty poll is an event only if it follows one with records.
         if std::mem::replace(&mut self.busy, !records.is_empty()) || self.busy {
             let records: Vec<_> =
-                records.iter().map(|it| delivery(&it.partition, &it.record)).collect();
+                records.iter().map(|it| self.app.delivery(&it.partition, &it.record)).collect();
             let polled =
                 self.app.recorder.record(None, ProgramEvent::Polled { records: records.clone() });
             let in_hand = records.into_iter().map(|Delivery { partition, offset, record }| {
