@@ -4,9 +4,9 @@
 
 use retrial_history::TransactionChange::Decided;
 use retrial_history::{
-    ClientEvent, Entry, EventId, EventKind, GroupChange, LogChange, Loss, MachineEvent,
-    ProgramEvent,
+    ClientEvent, EventId, EventKind, GroupChange, LogChange, Loss, MachineEvent, ProgramEvent,
 };
+use retrial_model::Entry;
 use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, TopicPartition};
 

@@ -9,7 +9,7 @@ use retrial_history::{
 use retrial_plan::{FactKind, Plan, Span};
 use retrial_types::{Offset, SortedSet, TopicPartition};
 
-use super::{holdings, index::Index, leadership, liveness::last_commit};
+use super::{holdings, index::Index, leadership};
 
 /// Returns the last event until `wait` after the step of that id fired.
 pub(super) fn moment(plan: &Plan, history: &History, id: &str, wait: Span) -> Option<EventId> {
@@ -124,7 +124,7 @@ fn bound(index: &Index<'_>, fact: FactKind, of: &str) -> Result<i64, String> {
 fn committed(index: &Index<'_>, fact: FactKind, of: &str) -> Result<i64, String> {
     let (group, partition) = of.split_once(' ').ok_or("expected GROUP PARTITION")?;
     let partition = partition_of(partition).ok_or("expected GROUP PARTITION")?;
-    let committed = last_commit(index, group, &partition);
+    let committed = index.last_commit(group, &partition);
     if fact == FactKind::Committed {
         return committed.map(|offset| offset.0).ok_or("nothing is committed".into());
     }

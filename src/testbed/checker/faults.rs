@@ -4,10 +4,8 @@
 
 use std::fmt;
 
-use retrial_history::{
-    Event, EventKind, FaultKind, History, LogChange, Loss, MachineEvent, NodeName, ProgramEvent,
-    Setup,
-};
+use retrial_history::FaultKind;
+use retrial_model::Model;
 use retrial_types::SortedSet;
 
 /// The kinds of fault that occurred in a run.
@@ -15,11 +13,10 @@ use retrial_types::SortedSet;
 pub struct FaultModel(SortedSet<FaultKind>);
 
 impl FaultModel {
-    pub fn of(history: &History) -> Self {
-        let setup = &history.setup;
+    pub fn of(model: &Model<'_>) -> Self {
         let mut kinds: SortedSet<FaultKind> =
-            history.events.iter().filter_map(|event| fault(event, setup)).collect();
-        if setup.loses_packets {
+            model.injected.iter().map(|(_, kind)| *kind).collect();
+        if model.history.setup.loses_packets {
             kinds.insert(FaultKind::LosePackets);
         }
         FaultModel(kinds)
@@ -28,30 +25,6 @@ impl FaultModel {
     pub fn kinds(&self) -> impl Iterator<Item = FaultKind> + '_ {
         self.0.iter().copied()
     }
-}
-
-fn fault(event: &Event, setup: &Setup) -> Option<FaultKind> {
-    Some(match &event.kind {
-        EventKind::Machine(MachineEvent::Stopped { loss: Loss::Nothing }) => return None,
-        EventKind::Machine(MachineEvent::Stopped { loss }) => {
-            match (loss, is_client(setup, &event.node)) {
-                (Loss::Power, true) => FaultKind::ClientPowerLoss,
-                (Loss::Power, false) => FaultKind::BrokerPowerLoss,
-                (_, true) => FaultKind::ClientCrash,
-                (_, false) => FaultKind::BrokerCrash,
-            }
-        }
-        EventKind::Machine(MachineEvent::Paused) => FaultKind::Pause,
-        EventKind::Program(ProgramEvent::ProcessingFailed { .. }) => FaultKind::FailingHandler,
-        EventKind::Log { change: LogChange::Damaged { .. }, .. } => FaultKind::DamagedLog,
-        EventKind::Machine(MachineEvent::Fault { fault, .. }) => *fault,
-        _ => return None,
-    })
-}
-
-fn is_client(setup: &Setup, node: &NodeName) -> bool {
-    let mut members = setup.groups.values().flat_map(|group| &group.members);
-    setup.producers.contains_key(node) || members.any(|member| member == node)
 }
 
 impl fmt::Display for FaultModel {

@@ -7,9 +7,7 @@
 mod agreement;
 mod causes;
 mod commits;
-mod compaction;
 mod coverage;
-mod damage;
 mod delivery;
 mod effects;
 mod facts;
@@ -17,15 +15,12 @@ mod faults;
 mod gaps;
 mod handovers;
 mod holdings;
-mod incarnations;
 mod index;
 mod judge;
 mod leadership;
 mod liveness;
-mod loads;
 mod mistakes;
 mod order;
-mod owed;
 mod owners;
 mod polls;
 mod positions;
@@ -38,9 +33,12 @@ mod survival;
 mod tests;
 mod transactions;
 mod trial;
-mod untraced;
 mod verdict;
 mod writes;
+
+use retrial_model::{
+    self as compaction, self as damage, self as incarnations, self as loads, owed,
+};
 
 pub use coverage::{CoverageGoal, reached};
 pub use index::Index;

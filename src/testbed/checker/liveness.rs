@@ -1,8 +1,6 @@
 //! Checks that groups settle and do everything after the heal.
 
-use retrial_history::{
-    ClientEvent, EventKind, FinalEvent, GroupChange, OffsetReach, Outcome, TrialEvent,
-};
+use retrial_history::{ClientEvent, FinalEvent, GroupChange, TrialEvent};
 use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
 
@@ -57,7 +55,7 @@ fn reads_alone(index: &Index<'_>, group: &str) -> bool {
 
 /// Returns the group's committed offset. A group without one has only reached the offset at which it began.
 fn reached(index: &Index<'_>, group: &str, partition: &TopicPartition) -> Offset {
-    if let Some(committed) = last_commit(index, group, partition) {
+    if let Some(committed) = index.last_commit(group, partition) {
         return committed;
     }
     let incarnation = index.incarnations.last(partition);
@@ -120,24 +118,4 @@ pub(super) fn hangs(index: &Index<'_>) -> Option<String> {
 fn is_unexplained(index: &Index<'_>, verdict: Verdict) -> bool {
     let Verdict::Violated { violations } = verdict else { return false };
     violations.into_iter().any(|it| or_earlier_loss(index, it).cause == Cause::Unexplained)
-}
-
-/// Returns a group's last commit of a partition; `None` if it made none.
-pub(super) fn last_commit(
-    index: &Index<'_>,
-    group: &str,
-    partition: &TopicPartition,
-) -> Option<Offset> {
-    index.history.events.iter().rev().find_map(|event| match &event.kind {
-        EventKind::Final(FinalEvent::Committed { group: named, partition: p, offset }) => {
-            (&**named == group && p == partition).then_some(*offset)
-        }
-        EventKind::Client(ClientEvent::CommitEnded { outcome: Outcome::Ok, offsets, .. })
-            if index.group_of(&event.node) == Some(group) =>
-        {
-            let reach = offsets.iter().find(|OffsetReach { partition: p, .. }| p == partition);
-            reach.map(|reach| Some(reach.offset))
-        }
-        _ => None,
-    })?
 }

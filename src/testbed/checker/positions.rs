@@ -105,7 +105,7 @@ impl<'a> Account<'a> {
     fn take_of_group(&mut self, event: &'a Event, change: &'a GroupChange) {
         if let GroupChange::Loaded { offsets: Some(loaded), .. } = change
             && self.wrong_load.is_none()
-            && !self.index.overtaken.contains(&event.id)
+            && !self.index.is_stale(event.id)
         {
             self.wrong_load = self.check_load(event, &loaded.committed);
         }
@@ -144,7 +144,7 @@ impl<'a> Account<'a> {
                         .at(partition, event.id)
                         .deleted_before(event.id)
                         .is_some();
-                    if is_doomed || self.index.overtaken.contains(&event.id) {
+                    if is_doomed || self.index.is_stale(event.id) {
                         commits.unanswered.insert(*offset);
                     } else {
                         commits.accepted.push((event.id, *offset));
@@ -304,7 +304,7 @@ pub(super) fn commits_forgotten(index: &Index<'_>, of: &str) -> Vec<Violation> {
         }
         match event.kind.group() {
             Some((group, GroupChange::OffsetsCommitted { offsets, .. }))
-                if index.overtaken.contains(&event.id) =>
+                if index.is_stale(event.id) =>
             {
                 open.extend(offsets.iter().map(|it| (&**group, &it.partition, it.offset)));
             }

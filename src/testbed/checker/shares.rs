@@ -1,6 +1,7 @@
 //! Judges share groups: what a queue promises, and the order that it does not promise.
 
-use retrial_history::{Entry, Event, EventId, Outcome, ProgramEvent};
+use retrial_history::{Event, EventId, Outcome, ProgramEvent};
+use retrial_model::Entry;
 use retrial_plan::{Cause, Guarantee};
 use retrial_types::{Offset, SortedMap, TopicPartition};
 use rustc_hash::FxHashSet as HashSet;

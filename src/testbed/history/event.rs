@@ -9,7 +9,7 @@ use retrial_events::{
 use retrial_types::{Offset, TopicPartition};
 use serde::Serialize;
 
-use super::{FinalEvent, MachineEvent, ProgramEvent, TrialEvent};
+use super::{Delivery, FinalEvent, MachineEvent, ProgramEvent, TrialEvent};
 
 /// Position in the history; shown as `e212`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]
@@ -159,6 +159,14 @@ impl EventKind {
             _ => return None,
         };
         Some((partition, end))
+    }
+
+    /// Returns the records that a poll returned; none for any other event.
+    pub fn polled(&self) -> &[Delivery] {
+        match self.program() {
+            Some(ProgramEvent::Polled { records }) => records,
+            _ => &[],
+        }
     }
 
     /// True if a machine's process ended.

@@ -8,7 +8,6 @@ mod digest;
 mod end;
 mod event;
 mod fault;
-mod ledger;
 mod message;
 mod program;
 mod record;
@@ -20,7 +19,6 @@ mod trial;
 pub use end::{FinalEvent, TransactionalBatch};
 pub use event::{Event, EventId, EventKind};
 pub use fault::FaultKind;
-pub use ledger::{Entries, Entry, Ledgers};
 pub use message::Message;
 pub use program::{
     Delivery, NO_ANSWER, PROGRAM_FAILED, ProgramEvent, UNTRACED_EFFECT, Uncertainty,

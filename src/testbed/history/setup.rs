@@ -26,6 +26,8 @@ pub struct Setup {
     pub producer_id_expiration: Duration,
     /// True if a client is a real program.
     pub has_programs: bool,
+    /// The producers that are real programs.
+    pub programs: Vec<Arc<str>>,
     /// Names of the historical behaviours that were switched on.
     pub behaviours: Vec<Arc<str>>,
     /// Machines that vote in the metadata quorum.

@@ -9,9 +9,10 @@ use std::sync::Arc;
 
 use retrial_checker::{Trial, Verdict, lost_records};
 use retrial_history::{
-    ClientEvent, Entries, Entry, Event, Fate, Fates, FinalEvent, GroupSetup, History, Ledgers,
-    LogChange, LoggedRecord, PositionReason, TransactionResult,
+    ClientEvent, Event, Fate, Fates, FinalEvent, GroupSetup, History, LogChange, LoggedRecord,
+    PositionReason, TransactionResult,
 };
+use retrial_model::{Entries, Entry, Ledgers, Model};
 use retrial_plan::EffectKind;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
@@ -30,7 +31,7 @@ const NAMED: usize = 6;
 
 /// Returns all strips as text with colours; empty if the trial read no log back.
 pub(crate) fn ledgers(trial: &Trial, look: &Look) -> String {
-    let ledgers = Ledgers::of(&trial.history);
+    let ledgers = Model::of(&trial.history).ledgers;
     let strips = strips(trial, &ledgers);
     let mut out = String::new();
     let lines: usize = strips.iter().map(Strip::lines).sum();
@@ -122,7 +123,7 @@ fn uncommitted(fates: &Fates<'_>, partition: &TopicPartition) -> SortedMap<Offse
     found
 }
 
-fn strips<'a>(trial: &'a Trial, ledgers: &Ledgers) -> Vec<Strip<'a>> {
+fn strips<'a>(trial: &'a Trial, ledgers: &Ledgers<'_>) -> Vec<Strip<'a>> {
     let history = &trial.history;
     let mut committed: SortedMap<(&str, &TopicPartition), Option<Offset>> = SortedMap::new();
     for event in &history.events {

@@ -249,9 +249,8 @@ fn power_loss_between(
     from: EventId,
     to: EventId,
 ) -> Option<EventId> {
-    let stops = index.stops.get(node)?;
-    let last = stops.iter().rfind(|(id, stop)| *stop == Stop::Power && *id > from && *id < to);
-    last.map(|(id, _)| *id)
+    let last = index.stops(node).rfind(|(id, stop)| *stop == Stop::Power && *id > from && *id < to);
+    last.map(|(id, _)| id)
 }
 
 /// Returns the first fault of the kind on the machine's disk after `from`.

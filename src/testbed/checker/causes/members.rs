@@ -46,8 +46,8 @@ pub(super) fn absent_static_member(index: &Index<'_>, group: &str) -> Option<Rea
     let history = index.history;
     let statics = history.setup.groups.get(group)?.instance_ids.keys();
     let mut absent = statics.filter(|member| !index.is_running(member));
-    let (stop, _) = absent.find_map(|member| index.stops.get(member)?.last())?;
-    let stop = history.event(*stop);
+    let (stop, _) = absent.find_map(|member| index.stops(member).next_back())?;
+    let stop = history.event(stop);
     let is_kept =
         u128::from(history.events.last()?.at - stop.at) < history.setup.longest_session.as_nanos();
     let says = format!("{} stopped, and stays a static member until its session ends", stop.node);

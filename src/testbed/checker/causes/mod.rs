@@ -27,7 +27,6 @@ mod order;
 mod reason;
 mod refused;
 mod shares;
-mod tenures;
 mod transactions;
 mod unassigned;
 mod words;
@@ -40,8 +39,9 @@ pub(crate) use never::{Missed, why_begun_behind, why_committed, why_never};
 pub(crate) use order::{why_doubled, why_out_of_order};
 pub(crate) use reason::Reason;
 pub(crate) use refused::{GivenUp, why_given_up, why_never_sent, why_not_started, why_uncommitted};
-pub(crate) use shares::{Hold, Queue};
-pub(crate) use tenures::{Tenures, withdrawal};
+use retrial_model as tenures;
+pub(crate) use retrial_model::{Hold, withdrawal};
+pub(crate) use shares::Queue;
 pub(crate) use transactions::{
     may_forget_producer, refused_marker, why_it_counts, why_it_is_aborted,
 };

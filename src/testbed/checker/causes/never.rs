@@ -4,9 +4,8 @@
 //! of them counts. If there is none, the record is still before the group, and `behind` knows why the group does not get
 //! there.
 
-use retrial_history::{
-    ClientEvent, Entry, Event, EventId, EventKind, PositionReason, ProgramEvent,
-};
+use retrial_history::{ClientEvent, Event, EventId, EventKind, PositionReason, ProgramEvent};
+use retrial_model::Entry;
 use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
 

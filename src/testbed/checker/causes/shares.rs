@@ -3,13 +3,15 @@
 //! Each delivery of a record is a lock at a leader. A record comes again because the lock of its earlier delivery ended
 //! without an acknowledgement. It is never done because its last delivery ended for good all the same.
 
+use std::ops::Deref;
+
 use retrial_history::{
-    ClientEvent, Event, EventId, EventKind, GroupChange, Outcome, PositionReason, ProgramEvent,
-    Settlement, TrialEvent,
+    ClientEvent, Event, EventId, EventKind, GroupChange, PositionReason, ProgramEvent, Settlement,
+    TrialEvent,
 };
+use retrial_model::{Hold, ShareGroup};
 use retrial_plan::Cause;
-use retrial_types::{Offset, SortedMap, TopicPartition};
-use rustc_hash::FxHashMap as HashMap;
+use retrial_types::{Offset, TopicPartition};
 
 use super::never::lost_before;
 use super::{Reason, behind::why_behind, words::said};
@@ -20,115 +22,29 @@ use crate::{
     verdict::ranges,
 };
 
-/// One delivery of a record.
-#[derive(Clone, Copy)]
-pub(crate) struct Hold<'a> {
-    pub acquired: &'a Event,
-    pub client: &'a str,
-    pub delivery: i16,
-    /// The event by which its leader read the group's state.
-    pub load: Option<&'a Event>,
-    /// The end of the lock at that leader.
-    pub end: Option<(&'a Event, Settlement)>,
-    pub is_given_up: bool,
-}
-
-/// An acknowledgement as its member saw it.
-pub(crate) type Told<'a> = (&'a Event, Settlement, &'a Outcome);
-
-/// The deliveries of a share group.
+/// A share group, with the model around it.
 pub(crate) struct Queue<'i, 'a> {
     pub index: &'i Index<'a>,
     pub group: &'i str,
-    pub limit: i16,
-    /// The deliveries of each record, in order.
-    pub holds: HashMap<(&'a TopicPartition, Offset), Vec<Hold<'a>>>,
-    /// For each record, the members' acknowledgements that end it for good and were not refused.
-    pub finals: HashMap<(&'a TopicPartition, Offset), Vec<Told<'a>>>,
-    /// The furthest start of each partition.
-    pub starts: SortedMap<&'a TopicPartition, Offset>,
+    deliveries: &'i ShareGroup<'a>,
+}
+
+impl<'a> Deref for Queue<'_, 'a> {
+    type Target = ShareGroup<'a>;
+
+    fn deref(&self) -> &ShareGroup<'a> {
+        self.deliveries
+    }
 }
 
 impl<'i, 'a> Queue<'i, 'a> {
     /// Returns `None` if the name is not that of a share group.
     pub(crate) fn of(index: &'i Index<'a>, group: &'i str) -> Option<Self> {
-        let mut queue = Queue {
-            index,
-            group,
-            limit: index.history.setup.groups.get(group)?.delivery_limit?,
-            holds: HashMap::default(),
-            finals: HashMap::default(),
-            starts: SortedMap::new(),
-        };
-        for event in &index.history.events {
-            match &event.kind {
-                EventKind::Group { group: own, change } if **own == *group => {
-                    queue.take(event, change)
-                }
-                EventKind::Client(ClientEvent::Acknowledged {
-                    partition,
-                    offsets,
-                    how,
-                    outcome,
-                }) if !how.gives_back()
-                    && !matches!(outcome, Outcome::Failed { .. })
-                    && index.is_member(group, &event.node) =>
-                {
-                    for offset in offsets {
-                        queue
-                            .finals
-                            .entry((partition, *offset))
-                            .or_default()
-                            .push((event, *how, outcome));
-                    }
-                }
-                _ => {}
-            }
-        }
-        Some(queue)
-    }
-
-    fn take(&mut self, event: &'a Event, change: &'a GroupChange) {
-        match change {
-            GroupChange::ShareLoaded { partition, start, .. }
-            | GroupChange::ShareAdvanced { partition, start } => {
-                let furthest = self.starts.entry(partition).or_default();
-                *furthest = (*furthest).max(*start);
-            }
-            GroupChange::Acquired { client, records } => {
-                let mut loads = self.loads(&records.partition).into_iter();
-                let load = loads.rfind(|load| load.node == event.node && load.id < event.id);
-                let delivery = records.delivery;
-                let hold =
-                    Hold { acquired: event, client, delivery, load, end: None, is_given_up: false };
-                for offset in records.offsets() {
-                    self.holds.entry((&records.partition, Offset(offset))).or_default().push(hold);
-                }
-            }
-            GroupChange::Settled { records, how, is_given_up, .. } => {
-                for offset in records.offsets() {
-                    let holds = self.holds.entry((&records.partition, Offset(offset))).or_default();
-                    if let Some(hold) = holds.iter_mut().rfind(|it| it.acquired.node == event.node)
-                    {
-                        hold.end = Some((event, *how));
-                        hold.is_given_up = *is_given_up;
-                    }
-                }
-            }
-            _ => {}
-        }
+        Some(Queue { index, group, deliveries: index.shares.get(group)? })
     }
 
     fn loads(&self, partition: &TopicPartition) -> Vec<&'a Event> {
         self.index.share_loads.get(&(self.group, partition)).cloned().unwrap_or_default()
-    }
-
-    pub(crate) fn holds_of<'s>(
-        &'s self,
-        partition: &'s TopicPartition,
-        offset: Offset,
-    ) -> &'s [Hold<'a>] {
-        self.holds.get(&(partition, offset)).map_or(&[], Vec::as_slice)
     }
 
     pub(crate) fn reason<'e>(

@@ -156,7 +156,7 @@ fn committed_after_abort(index: &Index<'_>, transaction: &Transaction<'_>) -> Op
         let what = format!("{} was aborted, and its commit was confirmed", transaction.name());
         Violation::new("lost-write", what, Cause::WrongOutcome)
             .because(aborted.id, format!("{} aborted it: {reason}", aborted.node))
-            .with(transaction.evidence())
+            .with(crate::transactions::evidence(transaction))
             .of([at(acked.partition, acked.offset)])
     })
 }

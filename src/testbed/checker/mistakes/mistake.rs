@@ -84,11 +84,12 @@ impl Mistake {
 
 /// True if a log may have lost records that were committed. What was read then differs from the logs at the end.
 pub(super) fn may_have_losses(index: &Index<'_>) -> bool {
-    let has_lost_disk = index.stops.values().flatten().any(|(_, loss)| *loss == Loss::Power)
-        || index.has_fault(FaultKind::WipedDisk);
+    let has_lost_disk =
+        index.machines.keys().flat_map(|it| index.stops(it)).any(|(_, loss)| loss == Loss::Power)
+            || index.has_fault(FaultKind::WipedDisk);
     // The model of the replicas sees every loss of a partition that has several.
     let has_single_replica =
-        index.replicas.partitions().any(|it| index.incarnations.last(it.id).was_alone);
+        index.replicas.partitions().any(|it| index.incarnations.last(it.id).was_alone());
     index.replicas.breaches().iter().any(|breach| breach.excused)
         || !index.damages.is_empty()
         || has_lost_disk && has_single_replica

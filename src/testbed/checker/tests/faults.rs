@@ -52,5 +52,8 @@ fn every_kind_of_fault_has_a_description() {
 fn a_network_that_loses_packets_is_part_of_the_model() {
     let mut history = history_of("shop acks 0..1\n log 0..1");
     history.setup.loses_packets = true;
-    assert_eq!(FaultModel::of(&history).to_string(), "under lost packets");
+    assert_eq!(
+        FaultModel::of(&retrial_model::Model::of(&history)).to_string(),
+        "under lost packets"
+    );
 }

@@ -4,11 +4,11 @@ use retrial_history::RecordId;
 use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
 
-use super::calls::{Promise, Transaction};
 use crate::causes::{Reason, why_it_counts, why_it_is_aborted, why_vanished};
 use crate::compaction::may_remove;
 use crate::index::{Acked, Index};
 use crate::verdict::{Evidence, Verdict, Violation, at};
+use retrial_model::{Promise, Transaction};
 
 type Place<'a> = (&'a TopicPartition, Offset);
 
@@ -56,7 +56,7 @@ pub(crate) fn whole_or_not_at_all(index: &Index<'_>, of: &str) -> Verdict {
         violations.push(
             Violation::new(anomaly, format!("{} {what}", transaction.name()), reason)
                 .of(records.into_iter().map(|(partition, offset)| at(partition, offset)))
-                .with(transaction.evidence()),
+                .with(crate::transactions::evidence(transaction)),
         );
     }
     Verdict::of(index, examined, violations, "no transaction wrote a record")

@@ -4,9 +4,9 @@ use retrial_history::{Delivery, Event, Fate, TransactionResult};
 use retrial_plan::Cause;
 use rustc_hash::FxHashSet as HashSet;
 
-use super::calls::{Promise, Transaction};
 use crate::verdict::{Breaches, Verdict, Violation, at};
 use crate::{causes::why_it_counts, index::Index};
+use retrial_model::{Promise, Transaction};
 
 pub(crate) fn only_committed(index: &Index<'_>, group: &str) -> Verdict {
     let mut examined = 0;
@@ -64,7 +64,7 @@ fn too_early(
     }
     let what = format!("{group} got {place}, but {} {word}", transaction.name());
     Violation::new(anomaly, what, reason)
-        .with(transaction.evidence())
+        .with(crate::transactions::evidence(transaction))
         .because(poll.id, format!("{} got {place}, which is part of it", poll.node))
         .of([place])
 }

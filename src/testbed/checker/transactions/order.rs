@@ -6,9 +6,9 @@
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
-use super::calls::Transaction;
 use crate::verdict::{Breaches, Verdict, Violation, at};
 use crate::{causes::why_it_counts, index::Index};
+use retrial_model::Transaction;
 
 pub(crate) fn one_after_the_other(index: &Index<'_>, of: &str) -> Verdict {
     let mut examined = 0;

@@ -2,8 +2,8 @@
 
 use retrial_history::MachineEvent;
 
-use super::calls::{Promise, Transaction};
 use crate::index::Index;
+use retrial_model::{Promise, Transaction};
 
 /// Returns these transactions of a producer. The members of a group are left out: they do the work of such a transaction
 /// again.

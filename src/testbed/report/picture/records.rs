@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use retrial_checker::{Trial, lost_records};
 use retrial_history::{
-    ClientEvent, Entry, EventId, EventKind, Fate, Fates, FinalEvent, GroupSetup, Ledgers,
-    LogChange, LoggedRecord, NodeName, Outcome, PartitionChange, ProgramEvent, TransactionResult,
+    ClientEvent, EventId, EventKind, Fate, Fates, FinalEvent, GroupSetup, LogChange, LoggedRecord,
+    NodeName, Outcome, PartitionChange, ProgramEvent, TransactionResult,
 };
+use retrial_model::{Entry, Model};
 use retrial_plan::{EffectKind, Guarantee};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
@@ -76,7 +77,7 @@ pub(super) fn records(
 ) -> Vec<Records> {
     let history = &trial.history;
     let fates = Fates::of(history);
-    let ledgers = Ledgers::of(history);
+    let ledgers = Model::of(history).ledgers;
     let lost = lost_records(history);
     let began = beginnings(history);
     if all.len() > most {

@@ -28,6 +28,7 @@ pub(super) fn setup(plan: &Plan) -> Setup {
         let setup = ProducerSetup { tombstones: plan.tombstones, ..setup };
         (Arc::from(producer.as_str()), setup)
     });
+    let programs = plan.producers.iter().filter(|(_, producer)| producer.is_program());
     Setup {
         topics: topics.collect(),
         producers: producers.chain(plan.groups.values().flat_map(of_members)).collect(),
@@ -38,6 +39,7 @@ pub(super) fn setup(plan: &Plan) -> Setup {
         skips_verification: !broker.transactions.partition_verification,
         producer_id_expiration: broker.producer_id_expiration,
         has_programs: plan.has_programs(),
+        programs: programs.map(|(name, _)| name.as_str().into()).collect(),
         behaviours: plan.behaviour.changed().map(|(switch, _)| switch.key.into()).collect(),
         voters: plan.cluster.controllers.names().map(Into::into).collect(),
         min_insync_replicas: replicas(&defaults),

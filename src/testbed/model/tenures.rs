@@ -12,7 +12,8 @@ use rustc_hash::FxHashMap as HashMap;
 
 /// A member's time with a partition.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Tenure<'a> {
+#[allow(missing_docs)]
+pub struct Tenure<'a> {
     pub member: &'a NodeName,
     /// The event that set its position. For a consumer whose history begins later, that is its first poll.
     pub began: &'a Event,
@@ -33,7 +34,7 @@ impl Tenure<'_> {
 }
 
 /// Returns why the member withdrew from its group. A static member only stops its heartbeats.
-pub(crate) fn withdrawal(event: &Event) -> Option<&LeaveReason> {
+pub fn withdrawal(event: &Event) -> Option<&LeaveReason> {
     match event.kind.client()? {
         ClientEvent::LeftGroup { reason } | ClientEvent::WentSilent { reason } => Some(reason),
         _ => None,
@@ -42,7 +43,7 @@ pub(crate) fn withdrawal(event: &Event) -> Option<&LeaveReason> {
 
 /// All tenures of all groups.
 #[derive(Default)]
-pub(crate) struct Tenures<'a> {
+pub struct Tenures<'a> {
     /// By group and partition, in order.
     all: HashMap<(&'a str, &'a TopicPartition), Vec<Tenure<'a>>>,
     /// The member id that a coordinator gave to each client last. An earlier process of the client may still have one.
@@ -114,7 +115,7 @@ impl<'a> Tenures<'a> {
     }
 
     /// Returns the tenure in which the member got a record by this poll.
-    pub(crate) fn of<'i>(
+    pub fn of<'i>(
         &'i self,
         group: &'i str,
         partition: &'i TopicPartition,

@@ -8,54 +8,57 @@
 use retrial_history::EventId;
 use retrial_types::{Offset, TopicPartition};
 
-use super::compaction::{has_old_value, tombstone_removal};
-use super::incarnations::Incarnation;
-use super::index::{Acked, Index};
+use crate::compaction::{has_old_value, tombstone_removal};
+use crate::timelines::Incarnation;
+use crate::{model::Model, records::Acked};
 
+/// A record that a group must do.
 #[derive(Clone, Copy)]
-pub(super) struct Owed<'i, 'a> {
+#[allow(missing_docs)]
+pub struct Owed<'i, 'a> {
     pub acked: &'i Acked<'a>,
     /// The deletion of the record, by retention or an operator.
     pub deleted: Option<EventId>,
 }
 
-pub(super) fn to_group<'i, 'a>(
-    index: &'i Index<'a>,
+/// Returns the records that the group must do.
+pub fn to_group<'i, 'a>(
+    model: &'i Model<'a>,
     group: &'i str,
 ) -> impl Iterator<Item = Owed<'i, 'a>> {
-    in_topics(index, group).filter_map(move |acked| owed(index, group, acked))
+    in_topics(model, group).filter_map(move |acked| owed(model, group, acked))
 }
 
 /// Returns the acknowledged records of the group's topics. A reader has only the partitions that it assigned to itself,
 /// from its first position on.
-fn in_topics<'i, 'a>(index: &'i Index<'a>, group: &'i str) -> impl Iterator<Item = &'i Acked<'a>> {
-    let topics = index.topics_of(group);
-    let is_reader = index.history.setup.groups.get(group).is_some_and(|it| it.reader);
-    let in_topics = index.acked.iter().filter(|acked| topics.contains(&acked.partition.topic.0));
+fn in_topics<'i, 'a>(model: &'i Model<'a>, group: &'i str) -> impl Iterator<Item = &'i Acked<'a>> {
+    let topics = model.topics_of(group);
+    let is_reader = model.history.setup.groups.get(group).is_some_and(|it| it.reader);
+    let in_topics = model.acked.iter().filter(|acked| topics.contains(&acked.partition.topic.0));
     in_topics.filter(move |acked| {
         if !is_reader {
             return true;
         }
-        let incarnation = index.incarnations.at(acked.partition, acked.event);
-        let first = index.first_position(group, acked.partition, incarnation);
+        let incarnation = model.incarnations.at(acked.partition, acked.event);
+        let first = model.first_position(group, acked.partition, incarnation);
         first.is_some_and(|first| acked.offset >= first)
     })
 }
 
 /// Says how many records were deleted before the group began to read; `None` for none.
-pub(super) fn said_deleted_before(index: &Index<'_>, group: &str) -> Option<String> {
+pub fn said_deleted_before(model: &Model<'_>, group: &str) -> Option<String> {
     // Most trials delete nothing and need no look at each record.
-    if !index.incarnations.have_deletions() {
+    if !model.incarnations.have_deletions() {
         return None;
     }
-    let gone = in_topics(index, group).filter(|acked| {
-        acked.offset >= Offset(0) && !index.is_superseded(acked) && !index.is_in_log(acked)
+    let gone = in_topics(model, group).filter(|acked| {
+        acked.offset >= Offset(0) && !model.is_superseded(acked) && !model.is_in_log(acked)
     });
     let deletions = gone.filter_map(|acked| {
-        index.incarnations.at(acked.partition, acked.event).deletion_of(acked.offset)
+        model.incarnations.at(acked.partition, acked.event).deletion_of(acked.offset)
     });
     let all = deletions.count();
-    let owed = to_group(index, group).filter(|owed| owed.deleted.is_some()).count();
+    let owed = to_group(model, group).filter(|owed| owed.deleted.is_some()).count();
     match all - owed {
         0 => None,
         1 => Some(format!("1 record was deleted before {group} began")),
@@ -63,34 +66,34 @@ pub(super) fn said_deleted_before(index: &Index<'_>, group: &str) -> Option<Stri
     }
 }
 
-fn owed<'i, 'a>(index: &Index<'a>, group: &str, acked: &'i Acked<'a>) -> Option<Owed<'i, 'a>> {
-    if index.is_superseded(acked) {
+fn owed<'i, 'a>(model: &Model<'a>, group: &str, acked: &'i Acked<'a>) -> Option<Owed<'i, 'a>> {
+    if model.is_superseded(acked) {
         return None;
     }
-    if let Some(removed) = tombstone_removal(index, acked).filter(|_| !index.is_in_log(acked)) {
+    if let Some(removed) = tombstone_removal(model, acked).filter(|_| !model.is_in_log(acked)) {
         // A group that never had the key misses nothing.
         let owed = Owed { acked, deleted: Some(removed) };
-        return has_old_value(index, group, acked).then_some(owed);
+        return has_old_value(model, group, acked).then_some(owed);
     }
-    if index.is_in_log(acked) {
-        let counts = index.fates.counts(acked.partition, acked.offset);
+    if model.is_in_log(acked) {
+        let counts = model.fates.counts(acked.partition, acked.offset);
         return counts.then_some(Owed { acked, deleted: None });
     }
-    let incarnation = index.incarnations.at(acked.partition, acked.event);
+    let incarnation = model.incarnations.at(acked.partition, acked.event);
     let deleted = incarnation.deletion_of(acked.offset)?;
-    let began = beginning(index, group, acked.partition, incarnation)?;
+    let began = beginning(model, group, acked.partition, incarnation)?;
     (acked.offset >= began).then_some(Owed { acked, deleted: Some(deleted) })
 }
 
 /// Returns the start of the log when the group first took up a position in the partition. A group that begins at the
 /// end of the log passes over the records before it.
-pub(super) fn beginning(
-    index: &Index<'_>,
+pub fn beginning(
+    model: &Model<'_>,
     group: &str,
     partition: &TopicPartition,
     incarnation: &Incarnation,
 ) -> Option<Offset> {
-    let loads = index.share_loads.get(&(group, partition)).into_iter().flatten().copied();
-    let first = index.positions_in(group, partition, incarnation).chain(loads).next()?;
+    let loads = model.share_loads.get(&(group, partition)).into_iter().flatten().copied();
+    let first = model.positions_in(group, partition, incarnation).chain(loads).next()?;
     Some(incarnation.start_at(first.id))
 }

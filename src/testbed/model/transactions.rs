@@ -8,13 +8,12 @@ use retrial_history::{
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
-use crate::Evidence;
-
-use crate::{index::Acked, loads::OFFSETS_TOPIC};
+use crate::{records::Acked, timelines::OFFSETS_TOPIC};
 
 /// The calls of one transaction.
 #[derive(Clone, Debug)]
-pub(crate) struct Transaction<'a> {
+#[allow(missing_docs)]
+pub struct Transaction<'a> {
     pub node: &'a NodeName,
     /// Counts the transactions of the machine, from 1.
     pub number: usize,
@@ -37,7 +36,8 @@ pub(crate) struct Transaction<'a> {
 
 /// The end of a transaction, as its program knows it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Promise {
+pub enum Promise {
+    /// The program was told so.
     Committed,
     /// The program was told so, or never asked to commit.
     Aborted,
@@ -46,7 +46,8 @@ pub(crate) enum Promise {
 }
 
 impl Transaction<'_> {
-    pub(crate) fn promise(&self) -> Promise {
+    /// Returns its end, as its program knows it.
+    pub fn promise(&self) -> Promise {
         match (self.told, self.commit_asked) {
             (Some((_, TransactionResult::Commit)), _) => Promise::Committed,
             (Some((_, TransactionResult::Abort)), _) | (None, None) => Promise::Aborted,
@@ -55,26 +56,20 @@ impl Transaction<'_> {
     }
 
     /// True if the offsets that it commits are behind the record.
-    pub(crate) fn covers(&self, partition: &TopicPartition, offset: Offset) -> bool {
+    pub fn covers(&self, partition: &TopicPartition, offset: Offset) -> bool {
         self.offsets.iter().any(|reach| reach.partition == *partition && reach.offset > offset)
     }
 
-    pub(crate) fn name(&self) -> String {
+    /// Returns its name in reports: `transaction 3 of shop`.
+    pub fn name(&self) -> String {
         format!("transaction {} of {}", self.number, self.node)
-    }
-
-    /// Returns its beginning, and its end as its program knows it.
-    pub(crate) fn evidence(&self) -> impl Iterator<Item = Evidence> {
-        let began = Evidence::new(self.begun, format!("{} began", self.name()));
-        let told =
-            self.told.map(|(end, it)| Evidence::new(end, format!("its program was told: {it}")));
-        [began].into_iter().chain(told)
     }
 }
 
 /// All transactions of a history.
 #[derive(Debug, Default)]
-pub(crate) struct Transactions<'a> {
+#[allow(missing_docs)]
+pub struct Transactions<'a> {
     pub all: Vec<Transaction<'a>>,
     of_record: HashMap<&'a RecordId, usize>,
     /// The places of their records in the logs at the end.
@@ -114,7 +109,8 @@ impl Extend<Append> for Appends {
 
 /// A batch as a leader appended it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Append {
+#[allow(missing_docs)]
+pub struct Append {
     pub event: EventId,
     pub batch: BatchAt,
     pub producer: i64,
@@ -131,7 +127,7 @@ struct Process<'a> {
 
 impl<'a> Transactions<'a> {
     /// True if the producer's first marker in `__consumer_offsets` after this event is an abort.
-    pub(crate) fn are_offsets_aborted(&self, producer: i64, pending: EventId) -> bool {
+    pub fn are_offsets_aborted(&self, producer: i64, pending: EventId) -> bool {
         let logs = self.appended.iter().filter(|(it, _)| it.topic.as_str() == OFFSETS_TOPIC);
         let markers = logs.filter_map(|(_, log)| {
             let later = &log.kept[log.kept.partition_point(|it| it.event < pending)..];
@@ -180,7 +176,7 @@ impl<'a> Transactions<'a> {
     }
 
     /// True if the record is in a transaction of which its program was not told that it is committed.
-    pub(crate) fn may_be_aborted(&self, record: &RecordId) -> bool {
+    pub fn may_be_aborted(&self, record: &RecordId) -> bool {
         self.of_record(record).is_some_and(|it| it.promise() != Promise::Committed)
     }
 
@@ -248,22 +244,23 @@ impl<'a> Transactions<'a> {
         transaction.over = event.id;
     }
 
-    pub(crate) fn of_record(&self, record: &RecordId) -> Option<&Transaction<'a>> {
+    /// Returns the transaction in which the record was sent.
+    pub fn of_record(&self, record: &RecordId) -> Option<&Transaction<'a>> {
         self.writer_of(record).map(|index| &self.all[index])
     }
 
     /// Returns the place of that transaction in the list of all.
-    pub(crate) fn writer_of(&self, record: &RecordId) -> Option<usize> {
+    pub fn writer_of(&self, record: &RecordId) -> Option<usize> {
         self.of_record.get(record).copied()
     }
 
     /// Returns the places of the record in the logs at the end.
-    pub(crate) fn places(&self, record: &RecordId) -> &[(&'a TopicPartition, Offset)] {
+    pub fn places(&self, record: &RecordId) -> &[(&'a TopicPartition, Offset)] {
         self.places.get(record).map_or(&[], |places| places)
     }
 
     /// True if the transaction is committed, as its program was told or else as the logs show.
-    pub(crate) fn is_committed(&self, transaction: &Transaction<'_>, fates: &Fates<'_>) -> bool {
+    pub fn is_committed(&self, transaction: &Transaction<'_>, fates: &Fates<'_>) -> bool {
         match transaction.promise() {
             Promise::Committed => true,
             Promise::Aborted => false,
@@ -275,13 +272,13 @@ impl<'a> Transactions<'a> {
     }
 
     /// True if a coordinator had offsets of the transaction before `then`.
-    pub(crate) fn has_sent_offsets(&self, transaction: &Transaction<'_>, then: EventId) -> bool {
+    pub fn has_sent_offsets(&self, transaction: &Transaction<'_>, then: EventId) -> bool {
         let mut pending = self.pending.get(&**transaction.node).into_iter().flatten();
         pending.any(|sent| transaction.begun < *sent && *sent < then)
     }
 
     /// Returns the transaction into which a program put the record that it received by this poll.
-    pub(crate) fn of_delivery(
+    pub fn of_delivery(
         &self,
         node: &NodeName,
         delivered: EventId,
@@ -296,7 +293,8 @@ impl<'a> Transactions<'a> {
         there.then_some(transaction)
     }
 
-    pub(crate) fn at(&self, node: &NodeName, event: EventId) -> Option<&Transaction<'a>> {
+    /// Returns the transaction that the machine had open at the event.
+    pub fn at(&self, node: &NodeName, event: EventId) -> Option<&Transaction<'a>> {
         let of_node = self.of_node.get(node)?;
         let after = of_node.partition_point(|index| self.all[*index].begun <= event);
         let last = &self.all[of_node[after.checked_sub(1)?]];
@@ -304,30 +302,26 @@ impl<'a> Transactions<'a> {
     }
 
     /// Returns the last event by which a leader appended the record at this offset.
-    pub(crate) fn append_of(&self, partition: &TopicPartition, offset: i64) -> Option<EventId> {
+    pub fn append_of(&self, partition: &TopicPartition, offset: i64) -> Option<EventId> {
         let mut appended = self.appended.get(partition)?.all.iter();
         Some(appended.rfind(|it| (it.batch.base.0..=it.batch.last.0).contains(&offset))?.event)
     }
 
     /// Returns the batches of the partition, without those that later leaders have replaced. Unlike the log at the end it has
     /// those that compaction has removed.
-    pub(crate) fn uncompacted(&self, partition: &TopicPartition) -> &[Append] {
+    pub fn uncompacted(&self, partition: &TopicPartition) -> &[Append] {
         self.appended.get(partition).map_or(&[], |appended| &appended.kept)
     }
 
     /// Returns the marker by which the log has aborted the record, whatever its program was told.
-    pub(crate) fn abort_of(&self, acked: &Acked<'_>) -> Option<Append> {
+    pub fn abort_of(&self, acked: &Acked<'_>) -> Option<Append> {
         self.of_record(acked.record)?;
         let marker = self.marker_behind(acked.partition, acked.offset)?;
         (marker.marker() == Some(TransactionResult::Abort)).then_some(marker)
     }
 
     /// Returns the first marker that was appended for the record's producer behind the record.
-    pub(crate) fn marker_behind(
-        &self,
-        partition: &TopicPartition,
-        offset: Offset,
-    ) -> Option<Append> {
+    pub fn marker_behind(&self, partition: &TopicPartition, offset: Offset) -> Option<Append> {
         let log = self.uncompacted(partition);
         let (own, later) = log[log.partition_point(|it| it.batch.last < offset)..].split_first()?;
         later.iter().copied().find(|it| it.producer == own.producer && it.marker().is_some())
@@ -341,7 +335,7 @@ impl Append {
     }
 
     /// Returns how it ends its transaction, if it is a marker.
-    pub(crate) fn marker(&self) -> Option<TransactionResult> {
+    pub fn marker(&self) -> Option<TransactionResult> {
         Some(self.part?.marker?.0)
     }
 }

@@ -5,50 +5,50 @@ use std::time::Duration;
 
 use retrial_history::{Event, EventId, LogChange};
 
-use super::index::{Acked, Index};
+use crate::{model::Model, records::Acked};
 
 /// True if compaction may have removed the record.
-pub(super) fn may_remove(index: &Index<'_>, acked: &Acked<'_>) -> bool {
-    index.is_superseded(acked)
-        || tombstone_removal(index, acked).is_some()
-        || is_cleaned_abort(index, acked)
+pub fn may_remove(model: &Model<'_>, acked: &Acked<'_>) -> bool {
+    model.is_superseded(acked)
+        || tombstone_removal(model, acked).is_some()
+        || is_cleaned_abort(model, acked)
 }
 
 /// True if the record's transaction may be aborted, and a compaction has passed over it.
-fn is_cleaned_abort(index: &Index<'_>, acked: &Acked<'_>) -> bool {
-    index.transactions.may_be_aborted(acked.record)
-        && index.cleanings.iter().any(|event| covers(event, acked))
+fn is_cleaned_abort(model: &Model<'_>, acked: &Acked<'_>) -> bool {
+    model.transactions.may_be_aborted(acked.record)
+        && model.cleanings.iter().any(|event| covers(event, acked))
 }
 
 /// Returns the first compaction that could remove the record, if it is a tombstone: a log's first compaction with it
 /// begins its `delete.retention.ms`.
-pub(super) fn tombstone_removal(index: &Index<'_>, acked: &Acked<'_>) -> Option<EventId> {
-    let setup = &index.history.setup;
+pub fn tombstone_removal(model: &Model<'_>, acked: &Acked<'_>) -> Option<EventId> {
+    let setup = &model.history.setup;
     let is_tombstone = setup.producers.get(&acked.record.producer)?.tombstones;
     let stays = setup.topics.get(&acked.partition.topic.0)?.tombstones_stay?;
     if !is_tombstone {
         return None;
     }
-    let mut covering = index.cleanings.iter().filter(|event| covers(event, acked));
+    let mut covering = model.cleanings.iter().filter(|event| covers(event, acked));
     let first = covering.next()?;
     let ends = Duration::from_nanos(first.at) + stays;
     covering.find(|event| Duration::from_nanos(event.at) >= ends).map(|event| event.id)
 }
 
 /// True if the event is a compaction that passed over the record.
-pub(super) fn covers(event: &Event, acked: &Acked<'_>) -> bool {
+pub fn covers(event: &Event, acked: &Acked<'_>) -> bool {
     matches!(event.kind.log(), Some((partition, LogChange::Cleaned { upto }))
 if event.id > acked.event && partition == acked.partition && *upto > acked.offset)
 }
 
 /// True if the group has done an earlier record with the same key, which it must now forget.
-pub(super) fn has_old_value(index: &Index<'_>, group: &str, tombstone: &Acked<'_>) -> bool {
-    let Some(key) = index.key_of(tombstone.record) else { return false };
-    index.acked.iter().any(|acked| {
+pub fn has_old_value(model: &Model<'_>, group: &str, tombstone: &Acked<'_>) -> bool {
+    let Some(key) = model.key_of(tombstone.record) else { return false };
+    model.acked.iter().any(|acked| {
         acked.partition == tombstone.partition
             && acked.offset < tombstone.offset
-            && index.key_of(acked.record) == Some(key)
-            && index
+            && model.key_of(acked.record) == Some(key)
+            && model
                 .ledgers
                 .entry(group, acked.partition, acked.offset, Some(acked.record))
                 .is_some_and(|entry| !entry.processed.is_empty())

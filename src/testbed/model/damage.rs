@@ -3,19 +3,19 @@
 use retrial_history::{Event, LogChange, NodeName};
 use retrial_types::{Offset, TopicPartition};
 
-use super::index::Index;
+use crate::model::Model;
 
 /// The error of a consumer whose next batch has a wrong checksum.
 const CORRUPT: &str = "CorruptRecordException";
 
 /// Returns the first damage at or before the offset of a partition's log, on this machine if one is given.
-pub(super) fn damage_before<'a>(
-    index: &Index<'a>,
+pub fn damage_before<'a>(
+    model: &Model<'a>,
     partition: &TopicPartition,
     offset: Offset,
     node: Option<&NodeName>,
 ) -> Option<&'a Event> {
-    index.damages.iter().copied().find(|event| {
+    model.damages.iter().copied().find(|event| {
         matches!(event.kind.log(), Some((at, LogChange::Damaged { base, .. }))
             if at == partition && *base <= offset)
             && node.is_none_or(|node| event.node == *node)
@@ -23,6 +23,6 @@ pub(super) fn damage_before<'a>(
 }
 
 /// True if damage stopped a consumer at this event.
-pub(super) fn is_stopped_by_damage(event: &Event) -> bool {
+pub fn is_stopped_by_damage(event: &Event) -> bool {
     event.kind.is_error(CORRUPT)
 }

@@ -1,0 +1,400 @@
+//! Fills the model's tables in one pass over a history.
+
+use std::borrow::Cow;
+
+use retrial_history::{
+    ClientEvent, CommitKind, Delivery, Event, EventId, EventKind, Fates, FaultKind, FinalEvent,
+    GroupChange, History, LogChange, LoggedRecord, Loss, MachineEvent, OffsetReach, Outcome, Phase,
+    ProgramEvent, RecordId, TrialEvent,
+};
+use retrial_plan::EffectKind;
+use retrial_types::{Offset, SortedMap, TopicPartition};
+use rustc_hash::FxHashMap as HashMap;
+
+use crate::records::{Acked, FinalLog};
+use crate::timelines::{END, Timelines};
+use crate::{groups::Commit, ledger::Output, model::Model};
+use crate::{shares::ShareGroup, transactions::Transactions};
+
+impl<'a> Model<'a> {
+    /// Folds a history.
+    pub fn of(history: &'a History) -> Self {
+        Model::fold(history, Cow::Owned(Timelines::of(history)))
+    }
+
+    /// Folds a history whose timelines are known, because the runner has followed it.
+    pub fn with(history: &'a History, timelines: &'a Timelines) -> Self {
+        Model::fold(history, Cow::Borrowed(timelines))
+    }
+
+    fn fold(history: &'a History, timelines: Cow<'a, Timelines>) -> Self {
+        let mut model = Model::empty(history, timelines);
+        let mut outputs = Vec::new();
+        for event in &history.events {
+            model.apply(event, &mut outputs);
+        }
+        model.count_outputs(&outputs);
+        model
+    }
+
+    fn empty(history: &'a History, timelines: Cow<'a, Timelines>) -> Self {
+        let groups = history.setup.groups.iter();
+        let members = groups
+            .clone()
+            .flat_map(|(name, it)| it.members.iter().map(move |member| (&**member, &**name)));
+        let shares =
+            groups.filter_map(|(name, it)| Some((&**name, ShareGroup::new(it.delivery_limit?))));
+        Model {
+            history,
+            timelines,
+            sent: HashMap::default(),
+            ended: HashMap::default(),
+            send_ends: Vec::new(),
+            acked: Vec::new(),
+            retries: SortedMap::new(),
+            producer_events: SortedMap::new(),
+            late: HashMap::default(),
+            last_of_key: HashMap::default(),
+            transactions: Transactions::of(history),
+            ledgers: Default::default(),
+            group_of: members.collect(),
+            group_logs: SortedMap::new(),
+            no_group: Default::default(),
+            tenures: Default::default(),
+            positions: SortedMap::new(),
+            commits: SortedMap::new(),
+            doings: HashMap::default(),
+            handed_off: HashMap::default(),
+            failed: HashMap::default(),
+            shares: shares.collect(),
+            share_loads: SortedMap::new(),
+            uncertainties: Vec::new(),
+            steps: Vec::new(),
+            injected: Vec::new(),
+            faults: Vec::new(),
+            recoveries: SortedMap::new(),
+            cleanings: Vec::new(),
+            damages: Vec::new(),
+            logs: SortedMap::new(),
+            fates: Fates::of(history),
+            last_stable: SortedMap::new(),
+            final_commits: SortedMap::new(),
+            final_states: SortedMap::new(),
+            leaderless: Vec::new(),
+            read_back: END,
+            cut_short: None,
+            stood_still: None,
+            cut_offs: Vec::new(),
+            setup_failure: None,
+        }
+    }
+
+    fn apply(&mut self, event: &'a Event, outputs: &mut Vec<Output<'a>>) {
+        self.injected.extend(self.fault_of(event).map(|fault| (event.id, fault)));
+        match &event.kind {
+            EventKind::Trial(change) => self.apply_to_trial(event, change),
+            EventKind::Log { partition, change } => self.apply_to_log(event, partition, change),
+            EventKind::Group { group, change } => self.apply_to_group(event, group, change),
+            EventKind::Final(state) => self.apply_final(event, state),
+            EventKind::Machine(_) | EventKind::Client(_) | EventKind::Program(_) => {
+                self.apply_to_machine(event);
+                if let Some(group) = self.group_of(&event.node) {
+                    self.apply_to_member(event, group);
+                    outputs.extend(self.output_of(event, group));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn fault_of(&self, event: &Event) -> Option<FaultKind> {
+        Some(match &event.kind {
+            // A further consumer of a process stops with its machine.
+            EventKind::Machine(_) if event.node.contains('+') => return None,
+            EventKind::Machine(MachineEvent::Stopped { loss }) => {
+                let is_client = self.history.setup.producers.contains_key(&event.node)
+                    || self.group_of(&event.node).is_some();
+                match (loss, is_client) {
+                    (Loss::Nothing, _) => return None,
+                    (Loss::Power, true) => FaultKind::ClientPowerLoss,
+                    (Loss::Power, false) => FaultKind::BrokerPowerLoss,
+                    (Loss::Process, true) => FaultKind::ClientCrash,
+                    (Loss::Process, false) => FaultKind::BrokerCrash,
+                }
+            }
+            EventKind::Machine(MachineEvent::Paused) => FaultKind::Pause,
+            EventKind::Machine(MachineEvent::Fault { fault, .. }) => *fault,
+            EventKind::Program(ProgramEvent::ProcessingFailed { .. }) => FaultKind::FailingHandler,
+            EventKind::Log { change: LogChange::Damaged { .. }, .. } => FaultKind::DamagedLog,
+            _ => return None,
+        })
+    }
+
+    fn apply_to_trial(&mut self, event: &'a Event, change: &TrialEvent) {
+        match change {
+            TrialEvent::Phase { phase: Phase::Check } => self.read_back = event.id,
+            TrialEvent::Step { .. } => self.steps.push(event),
+            TrialEvent::StoodStill { .. } => self.stood_still = Some(event.id),
+            TrialEvent::NoProgress { .. } => _ = self.cut_short.get_or_insert(event),
+            TrialEvent::CutOff { .. } => self.cut_offs.push(event),
+            TrialEvent::SetupFailed { .. } => _ = self.setup_failure.get_or_insert(event),
+            _ => {}
+        }
+    }
+
+    fn apply_to_log(
+        &mut self,
+        event: &'a Event,
+        partition: &'a TopicPartition,
+        change: &LogChange,
+    ) {
+        match change {
+            LogChange::Recovered { end, .. } => {
+                self.recoveries.entry(partition).or_default().push((event.id, *end));
+            }
+            LogChange::Cleaned { .. } => self.cleanings.push(event),
+            LogChange::Damaged { .. } => self.damages.push(event),
+            _ => {}
+        }
+    }
+
+    fn apply_to_group(&mut self, event: &'a Event, group: &'a str, change: &'a GroupChange) {
+        self.group_logs.entry(group).or_default().apply_decision(event, change);
+        if !self.is_stale(event.id) {
+            self.tenures.take(event, group);
+        }
+        match change {
+            GroupChange::ShareLoaded { partition, .. } => {
+                self.share_loads.entry((group, partition)).or_default().push(event);
+            }
+            GroupChange::OffsetsCommitted { client, offsets } => {
+                self.add_commit(event, group, client, offsets);
+            }
+            _ => {}
+        }
+        if let Some(share) = self.shares.get_mut(group) {
+            share.apply_decision(event, change);
+        }
+    }
+
+    fn apply_final(&mut self, event: &'a Event, state: &'a FinalEvent) {
+        match state {
+            FinalEvent::Log { partition, start, end, records } => {
+                let markers = self.fates.markers(partition);
+                let log = FinalLog { start: *start, end: *end, records, event: event.id, markers };
+                self.logs.insert(partition, log);
+                self.take_keys(partition, records, event.id);
+            }
+            FinalEvent::Transactions { partition, last_stable, .. } => {
+                self.last_stable.insert(partition, (event.id, *last_stable));
+            }
+            FinalEvent::Leaderless { partition } => self.leaderless.push(partition),
+            FinalEvent::Committed { group, partition, offset } => {
+                self.final_commits.insert((group, partition), (event.id, *offset));
+            }
+            FinalEvent::Group { group, state } => {
+                _ = self.final_states.insert(group, (event.id, state))
+            }
+        }
+    }
+
+    fn apply_to_machine(&mut self, event: &'a Event) {
+        use ProgramEvent::{ProducerDone, SendEnded, Sent, TransactionsInitialised, Uncertain};
+        match &event.kind {
+            EventKind::Program(Sent { record, .. }) => _ = self.sent.insert(record, event.id),
+            EventKind::Program(SendEnded { record, outcome, partition, offset }) => {
+                self.ended.insert(record, event.id);
+                self.send_ends.push(event);
+                if let (Outcome::Ok, Some(partition)) = (outcome, partition)
+                    && !self.is_late(event, record, partition, *offset)
+                {
+                    let acked = Acked { record, partition, offset: *offset, event: event.id };
+                    self.take_key(&acked);
+                    self.acked.push(acked);
+                }
+            }
+            EventKind::Program(ProducerDone { .. } | TransactionsInitialised { .. }) => {
+                self.producer_events.entry(&event.node).or_default().push(event);
+            }
+            EventKind::Program(Uncertain { .. }) => self.uncertainties.push(event),
+            EventKind::Client(ClientEvent::BatchRetried { .. }) => {
+                self.retries.entry(&event.node).or_default().push(event);
+            }
+            EventKind::Machine(MachineEvent::Fault { .. } | MachineEvent::Paused) => {
+                self.faults.push(event);
+            }
+            EventKind::Machine(MachineEvent::Crashed { .. }) => {
+                _ = self.cut_short.get_or_insert(event)
+            }
+            _ => {}
+        }
+    }
+
+    fn apply_to_member(&mut self, event: &'a Event, group: &'a str) {
+        self.group_logs.entry(group).or_default().apply(event);
+        self.ledgers.apply(group, event);
+        self.tenures.take(event, group);
+        if let Some(share) = self.shares.get_mut(group) {
+            share.apply(event);
+        }
+        let node = &*event.node;
+        match event.kind.client() {
+            Some(ClientEvent::PositionSet { partition, .. }) => {
+                self.positions.entry((group, partition)).or_default().push(event);
+            }
+            Some(ClientEvent::CommitInvoked { kind, .. }) => {
+                self.doings.entry(node).or_default().committing = Some(*kind);
+            }
+            Some(ClientEvent::CommitEnded { outcome: Outcome::Ok, offsets, .. }) => {
+                self.add_commit(event, group, node, offsets);
+            }
+            _ => {}
+        }
+        match event.kind.program() {
+            Some(ProgramEvent::Polled { .. }) => {
+                self.doings.entry(node).or_default().polls.push(event.id)
+            }
+            Some(ProgramEvent::Processing { .. }) => {
+                self.doings.entry(node).or_default().begun.push(event.id)
+            }
+            Some(ProgramEvent::ProcessingFailed { partition, offset, .. }) => {
+                self.doings.entry(node).or_default().failures.push(event.id);
+                self.failed.insert((group, partition, *offset), event.id);
+            }
+            Some(ProgramEvent::HandedOff { partition, offset }) => {
+                self.handed_off.entry((group, partition, *offset)).or_insert(event.id);
+            }
+            _ => {}
+        }
+    }
+
+    fn add_commit(
+        &mut self,
+        event: &'a Event,
+        group: &'a str,
+        member: &'a str,
+        offsets: &'a [OffsetReach],
+    ) {
+        let closing =
+            self.doings.get(member).and_then(|it| it.committing) == Some(CommitKind::Close);
+        for OffsetReach { partition, offset } in offsets {
+            let commits = self.commits.entry((group, partition)).or_default();
+            // Auto-commit repeats an offset when nothing is left to do.
+            if commits.last().is_none_or(|last| last.upto != *offset) {
+                self.group_logs.entry(group).or_default().last_work = Some(event.id);
+            }
+            commits.push(Commit { event: event.id, member, upto: *offset, closing });
+        }
+    }
+
+    /// Returns the record that a member sends by this event as the effect of another one.
+    fn output_of(&self, event: &'a Event, group: &'a str) -> Option<Output<'a>> {
+        let (of, record) = match event.kind.program()? {
+            ProgramEvent::Observed { of, output: Some(record), .. } => (of.clone(), record),
+            // A simulated member sends it while it processes the input.
+            ProgramEvent::Sent { record: output, .. } => {
+                let setup = &self.history.setup.groups[group];
+                let cause = self.history.event(event.cause?).kind.program()?;
+                let ProgramEvent::Processing { partition, offset, record } = cause else {
+                    return None;
+                };
+                if setup.effect != EffectKind::Produce {
+                    return None;
+                }
+                let (partition, record) = (partition.clone(), record.clone());
+                (Delivery { partition, offset: *offset, record }, output)
+            }
+            _ => return None,
+        };
+        Some(Output { group, of, record, event: event.id })
+    }
+
+    /// Enters each output once for each committed copy in the logs, or once if a log has deleted or compacted it.
+    fn count_outputs(&mut self, outputs: &[Output<'a>]) {
+        if outputs.is_empty() {
+            return;
+        }
+        let mut copies: HashMap<&RecordId, usize> = HashMap::default();
+        for (partition, log) in &self.logs {
+            let counted = log.records.iter().filter(|it| self.fates.counts(partition, it.offset));
+            for record in counted.filter_map(|it| it.id.as_ref()) {
+                *copies.entry(record).or_default() += 1;
+            }
+        }
+        for acked in self.acked.iter().filter(|acked| acked.offset >= Offset(0)) {
+            let is_removed = self.logs.get(acked.partition).is_some_and(|log| {
+                acked.offset < log.start
+                    || (log.at(acked.offset).is_none() && self.is_superseded(acked))
+            });
+            if is_removed && !self.transactions.may_be_aborted(acked.record) {
+                copies.entry(acked.record).or_insert(1);
+            }
+        }
+        for output in outputs {
+            self.ledgers.add_output(output, copies.get(output.record).copied().unwrap_or(0));
+        }
+    }
+
+    /// True if the acknowledged record was in a topic of the same name that is deleted.
+    fn is_late(
+        &mut self,
+        event: &Event,
+        record: &'a RecordId,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) -> bool {
+        let incarnation = self.incarnations.at(partition, event.id);
+        let created = incarnation.created();
+        let is_late = self.incarnations.is_again(partition, incarnation)
+            && self.sent.get(record).is_some_and(|sent| *sent < created)
+            && incarnation.appended.until(event.id).iter().all(|(_, end)| offset >= *end);
+        if is_late {
+            self.late.insert(record, EventId(created.0 - 1));
+        }
+        is_late
+    }
+
+    fn take_key(&mut self, acked: &Acked<'a>) {
+        // An aborted record replaces nothing.
+        if self.is_compacted(acked.partition)
+            && !self.transactions.may_be_aborted(acked.record)
+            && let Some(key) = self.key_of(acked.record)
+        {
+            self.note_key(acked.partition, key, acked.offset, acked.event);
+        }
+    }
+
+    /// Takes the keys of a log at the end. It may have records whose producers never learnt of them.
+    fn take_keys(
+        &mut self,
+        partition: &'a TopicPartition,
+        records: &'a [LoggedRecord],
+        event: EventId,
+    ) {
+        if !self.is_compacted(partition) {
+            return;
+        }
+        for record in records {
+            if let Some(key) =
+                record.key.as_deref().filter(|_| self.fates.counts(partition, record.offset))
+            {
+                self.note_key(partition, key, record.offset, event);
+            }
+        }
+    }
+
+    fn note_key(
+        &mut self,
+        partition: &'a TopicPartition,
+        key: &'a str,
+        offset: Offset,
+        event: EventId,
+    ) {
+        let last = self.last_of_key.entry((partition, key)).or_default();
+        // A topic that was created again begins at 0.
+        let is_other = !self.timelines.incarnations.at(partition, event).has(last.0);
+        if is_other || last.1 <= offset {
+            *last = (event, offset);
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! Questions about committed offsets: which one is in force, and which others may be.
+
+use retrial_history::{EventId, GroupChange, OffsetReach, Outcome};
+use retrial_types::{Offset, TopicPartition};
+
+use crate::timelines::{AcceptedCommit, Incarnation};
+use crate::{groups::Commit, model::Model, transactions::Transaction};
+
+fn has(offsets: &[OffsetReach], partition: &TopicPartition, offset: Offset) -> bool {
+    offsets.iter().any(|it| it.partition == *partition && it.offset == offset)
+}
+
+impl<'a> Model<'a> {
+    /// Returns the commits that came into force in this incarnation of the partition, in order.
+    pub fn commits_in<'i>(
+        &'i self,
+        group: &'i str,
+        partition: &'i TopicPartition,
+        incarnation: &'i Incarnation,
+    ) -> impl Iterator<Item = &'i Commit<'a>> + use<'i, 'a> {
+        let all = self.commits.get(&(group, partition)).into_iter().flatten();
+        all.filter(|commit| incarnation.has(commit.event))
+    }
+
+    /// Returns a group's committed offset at the end: as it was read back, or else its last commit.
+    pub fn last_commit(&self, group: &str, partition: &TopicPartition) -> Option<Offset> {
+        match self.final_commits.get(&(group, partition)) {
+            Some((_, offset)) => *offset,
+            None => Some(self.commits.get(&(group, partition))?.last()?.upto),
+        }
+    }
+
+    /// Returns the commits that coordinators reported until the event, since the last deletion of the topic.
+    fn reported_commits(
+        &self,
+        group: &str,
+        partition: &TopicPartition,
+        until: EventId,
+    ) -> &[(EventId, AcceptedCommit)] {
+        let commits = self.groups.get(group).and_then(|it| it.commits.get(partition));
+        let commits = commits.map_or(&[][..], |it| it.until(until));
+        let incarnation = self.incarnations.at(partition, until);
+        let mut since = incarnation.deleted_before(until);
+        if self.incarnations.is_again(partition, incarnation) {
+            // A coordinator may learn of the deletion when the topic is already recreated.
+            let removal = self.group(group).decisions.iter().rfind(|event| {
+                matches!(event.kind.group(), Some((_, GroupChange::OffsetsRemoved { partitions }))
+                    if event.id < until && partitions.contains(partition))
+            });
+            let before = self.incarnations.at(partition, EventId(incarnation.created().0 - 1));
+            let removal = removal.map(|it| it.id).filter(|it| *it > incarnation.created());
+            since = since.max(before.deleted_before(until)).max(removal);
+        }
+        &commits[commits.partition_point(|(event, _)| Some(*event) <= since)..]
+    }
+
+    /// True if a reported commit may never have come into force: its coordinator was replaced, or its topic deleted.
+    fn is_doubtful(&self, partition: &TopicPartition, commit: EventId) -> bool {
+        let incarnation = self.incarnations.at(partition, commit);
+        self.is_stale(commit) || incarnation.deleted_before(commit).is_some()
+    }
+
+    /// Returns the commits that certainly came into force until the event, in order.
+    pub fn accepted_commits(
+        &self,
+        group: &str,
+        partition: &TopicPartition,
+        until: EventId,
+    ) -> impl DoubleEndedIterator<Item = (EventId, Offset)> {
+        let reported = self.reported_commits(group, partition, until).iter();
+        let certain = reported.filter(move |(event, _)| !self.is_doubtful(partition, *event));
+        certain.map(|(event, commit)| (*event, commit.offset))
+    }
+
+    /// True if the offset may be in force at the event, although it is not among the accepted commits: its request has no
+    /// response, a replaced coordinator accepted it, or it is in a transaction that its program has asked to commit.
+    pub fn may_be_committed(
+        &self,
+        group: &str,
+        (partition, offset): (&TopicPartition, Offset),
+        at: EventId,
+    ) -> bool {
+        let mut calls = self.group(group).commit_calls.iter().take_while(|it| it.invoked < at);
+        let mut reported = self.reported_commits(group, partition, at).iter();
+        let mut transactions = self.transactions.all.iter();
+        calls.any(|call| {
+            let ended = call.ended.filter(|(event, _)| *event < at);
+            has(call.offsets, partition, offset)
+                && ended.is_none_or(|(_, outcome)| matches!(outcome, Outcome::Unknown { .. }))
+        }) || reported.any(|(event, it)| it.offset == offset && self.is_doubtful(partition, *event))
+            || transactions.any(|transaction| {
+                let Some(asked) = transaction.commit_asked.filter(|it| *it < at) else {
+                    return false;
+                };
+                self.group_of(transaction.node) == Some(group)
+                    && transaction
+                        .offsets
+                        .iter()
+                        .any(|it| it.partition == *partition && it.offset == offset)
+                    && !self.is_reached(group, (partition, offset), asked, at)
+                    && !self.are_offsets_aborted(group, transaction)
+            })
+    }
+
+    /// The same for the end of the trial. Then a commit that failed for its member may be in force too: its coordinator may
+    /// have appended it before it was replaced. So may the offsets of a transaction whose end no coordinator has reported.
+    pub fn may_be_committed_last(
+        &self,
+        group: &str,
+        place @ (partition, offset): (&TopicPartition, Offset),
+        end: EventId,
+    ) -> bool {
+        let log = self.group(group);
+        let mut failed =
+            log.commit_calls.iter().filter(|it| !matches!(it.ended, Some((_, Outcome::Ok))));
+        let pending = log.decisions.iter().rev().find_map(|event| match event.kind.group()? {
+            (_, GroupChange::OffsetsPending { producer_id, offsets, .. }) => {
+                let own = offsets.iter().find(|it| it.partition == *partition)?;
+                let is_aborted = self.transactions.are_offsets_aborted(*producer_id, event.id);
+                (!is_aborted).then_some((event.id, own.offset))
+            }
+            _ => None,
+        });
+        failed.any(|call| has(call.offsets, partition, offset))
+            || self.may_be_committed(group, place, end)
+            || pending.is_some_and(|(event, it)| {
+                it == offset && !self.is_reached(group, place, event, end)
+            })
+    }
+
+    /// True if a commit of at least this offset came into force between the two events.
+    fn is_reached(
+        &self,
+        group: &str,
+        (partition, offset): (&TopicPartition, Offset),
+        from: EventId,
+        to: EventId,
+    ) -> bool {
+        let accepted = self.accepted_commits(group, partition, to).rev();
+        accepted.take_while(|(event, _)| *event > from).any(|(_, upto)| upto >= offset)
+    }
+
+    /// True if the log of the group's coordinator has aborted the offsets of the transaction.
+    fn are_offsets_aborted(&self, group: &str, transaction: &Transaction<'_>) -> bool {
+        let during = transaction.begun..transaction.commit_asked.unwrap_or(transaction.over);
+        let mut decisions = self.group(group).decisions.iter().filter(|it| during.contains(&it.id));
+        decisions.any(|event| {
+            matches!(event.kind.group(), Some((_, GroupChange::OffsetsPending { client, producer_id, .. }))
+                if client == transaction.node && self.transactions.are_offsets_aborted(*producer_id, event.id))
+        })
+    }
+}

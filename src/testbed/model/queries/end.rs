@@ -1,0 +1,86 @@
+//! Questions about faults, machines, and the way in which the trial ended.
+
+use retrial_history::{Event, EventId, EventKind, FaultKind, MachineEvent, TrialEvent};
+use retrial_types::TopicPartition;
+
+use crate::model::Model;
+
+/// The reason why the history lacks the state at the end.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub enum NoEnd<'a> {
+    /// The trial reached a limit while this was pending.
+    Limit(&'a str),
+    /// A node's code panicked.
+    Crashed,
+    /// The plan has no heal, so the logs were not read back.
+    NotReadBack,
+}
+
+impl<'a> Model<'a> {
+    /// Returns the first stop of the machine after the event.
+    pub fn stop_after(&self, node: &str, from: EventId) -> Option<EventId> {
+        self.stops(node).map(|(stop, _)| stop).find(|stop| *stop > from)
+    }
+
+    /// True if the machine's process exists at the end.
+    pub fn is_running(&self, node: &str) -> bool {
+        let stop = self.stops(node).next_back().map(|(stop, _)| stop.0 as usize + 1);
+        let later = self.history.events[stop.unwrap_or(0)..].iter();
+        // A fault may be injected into the links of a process that has ended.
+        later.filter(|event| *event.node == *node).any(|event| {
+            use MachineEvent::{Fault, Healed};
+            !matches!(event.kind.machine(), Some(Fault { .. } | Healed { .. }))
+        })
+    }
+
+    /// Returns the last time that the trial stopped waiting for this producer, or for a member of this group.
+    pub fn cut_off(&self, of: &str) -> Option<&'a Event> {
+        self.cut_offs.iter().copied().rfind(|event| {
+            matches!(event.kind.trial(), Some(TrialEvent::CutOff { client, .. })
+                if **client == *of || self.group_of(client) == Some(of))
+        })
+    }
+
+    /// Returns why the history lacks the logs and offsets at the end; `None` if it has them.
+    pub fn no_end(&self) -> Option<NoEnd<'a>> {
+        match self.cut_short {
+            Some(Event { kind: EventKind::Trial(TrialEvent::NoProgress { what }), .. }) => {
+                Some(NoEnd::Limit(what))
+            }
+            Some(_) => Some(NoEnd::Crashed),
+            None => {
+                let is_read = !self.logs.is_empty() || !self.leaderless.is_empty();
+                (!is_read && !self.incarnations.are_all_deleted()).then_some(NoEnd::NotReadBack)
+            }
+        }
+    }
+
+    /// True if such a fault was injected.
+    pub fn has_fault(&self, wanted: FaultKind) -> bool {
+        self.faults.iter().any(|event| {
+            matches!(event.kind.machine(), Some(MachineEvent::Fault { fault, .. }) if *fault == wanted)
+        })
+    }
+
+    /// True if no member of the group is running at the end.
+    pub fn has_no_member(&self, group: &str) -> bool {
+        let group = self.history.setup.groups.get(group);
+        group.is_some_and(|group| !group.members.iter().any(|member| self.is_running(member)))
+    }
+
+    /// Returns a partition of this topic, producer or group that had no leader at the end.
+    pub fn leaderless(&self, of: &str) -> Option<&'a TopicPartition> {
+        let setup = &self.history.setup;
+        let topic = setup.producers.get(of).map(|producer| &producer.topic);
+        let topics = topic.into_iter().chain(self.topics_of(of));
+        let mut all = topics.map(|topic| &**topic).chain([of]);
+        all.find_map(|of| {
+            self.leaderless.iter().copied().find(|partition| Self::is_of(partition, of))
+        })
+    }
+
+    /// True if the partition had no leader at the end.
+    pub fn is_leaderless(&self, partition: &TopicPartition) -> bool {
+        self.leaderless.contains(&partition)
+    }
+}

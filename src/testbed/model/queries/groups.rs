@@ -1,0 +1,104 @@
+//! Questions about groups: their members, topics, deliveries and positions.
+
+use std::sync::Arc;
+
+use retrial_history::{ClientEvent, Delivery, Event, EventId, EventKind, GroupChange, RecordId};
+use retrial_types::{Offset, TopicPartition};
+
+use crate::{groups::GroupLog, model::Model, timelines::Incarnation};
+
+impl<'a> Model<'a> {
+    /// Returns all that happened in a group; nothing for an unknown name.
+    pub fn group(&self, group: &str) -> &GroupLog<'a> {
+        self.group_logs.get(group).unwrap_or(&self.no_group)
+    }
+
+    /// Returns what the event says about the group, unless it is of a coordinator that another one has replaced.
+    pub fn decided<'e>(&self, event: &'e Event, group: &str) -> Option<&'e GroupChange> {
+        let (of, change) = event.kind.group()?;
+        (**of == *group && !self.is_stale(event.id)).then_some(change)
+    }
+
+    /// Returns the workload's records that polls returned to the group, each with its poll.
+    pub fn delivered_to(
+        &self,
+        group: &str,
+    ) -> impl Iterator<Item = (&'a Event, &'a Delivery, &'a RecordId)> {
+        self.group(group).polls.iter().flat_map(|poll| {
+            let records = poll.kind.polled().iter();
+            records.filter_map(move |it| Some((*poll, it, it.record.as_ref()?)))
+        })
+    }
+
+    /// Returns the offset that a consumer was to read next just before the event, and the event that put it there.
+    pub fn position(
+        &self,
+        node: &str,
+        partition: &TopicPartition,
+        before: EventId,
+    ) -> Option<(Offset, EventId)> {
+        let position = self.consumers.get(node)?.positions.get(partition)?;
+        let (since, offset) = position.until(EventId(before.0.checked_sub(1)?)).last()?;
+        Some(((*offset)?, *since))
+    }
+
+    /// True if the group lost all of its members between the two events. It then counts generations from the start, and
+    /// accepts commits of any client.
+    pub fn was_emptied(&self, group: &str, from: EventId, to: EventId) -> bool {
+        let assignments = self.groups.get(group).map_or(&[][..], |it| it.assignments.until(to));
+        let mut since = assignments.iter().rev().take_while(|(event, _)| *event > from);
+        since.any(|(_, assignment)| assignment.is_complete && assignment.members.is_empty())
+    }
+
+    /// True if the machine runs a real program, whose inner state the history does not have.
+    pub fn is_program(&self, node: &str) -> bool {
+        self.history.setup.programs.iter().any(|program| **program == *node)
+            || self.group_of(node).is_some_and(|group| self.history.setup.groups[group].program)
+    }
+
+    /// Returns the group, or reader, whose member runs on the machine.
+    pub fn group_of(&self, node: &str) -> Option<&'a str> {
+        self.group_of.get(node).copied()
+    }
+
+    /// True if the client is one of the group's own, and not an operator or another program.
+    pub fn is_member(&self, group: &str, client: &str) -> bool {
+        let group = self.history.setup.groups.get(group);
+        group.is_some_and(|group| group.members.iter().any(|member| **member == *client))
+    }
+
+    /// Returns the topics to which the group subscribes.
+    pub fn topics_of(&self, group: &str) -> &'a [Arc<str>] {
+        self.history.setup.groups.get(group).map_or(&[], |group| &group.topics)
+    }
+
+    /// True if the group's consumers can get the record: all of them, or only those that count.
+    pub fn may_read(&self, group: &str, partition: &TopicPartition, offset: Offset) -> bool {
+        let committed = self.history.setup.groups.get(group).is_some_and(|it| it.read_committed);
+        !committed || self.fates.counts(partition, offset)
+    }
+
+    /// Returns the positions that members of the group set in this incarnation of the partition, in order.
+    pub fn positions_in<'i>(
+        &'i self,
+        group: &'i str,
+        partition: &'i TopicPartition,
+        incarnation: &'i Incarnation,
+    ) -> impl Iterator<Item = &'a Event> + use<'i, 'a> {
+        let all = self.positions.get(&(group, partition)).into_iter().flatten().copied();
+        all.filter(|event| incarnation.has(event.id))
+    }
+
+    /// Returns the first position that a member of the group set in this incarnation of the partition.
+    pub fn first_position(
+        &self,
+        group: &str,
+        partition: &TopicPartition,
+        incarnation: &Incarnation,
+    ) -> Option<Offset> {
+        match &self.positions_in(group, partition, incarnation).next()?.kind {
+            EventKind::Client(ClientEvent::PositionSet { offset, .. }) => Some(*offset),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! Questions about a finished history that need several of the model's tables.
+
+mod commits;
+mod end;
+mod groups;
+mod records;
+mod work;
+
+pub use end::NoEnd;
+pub use work::HiddenWork;

@@ -1,0 +1,48 @@
+//! Records as their producers and the logs at the end show them.
+
+use retrial_history::{EventId, LoggedRecord, RecordId};
+use retrial_types::{Offset, TopicPartition};
+
+/// A send that was acknowledged.
+#[derive(Clone, Copy, Debug)]
+#[allow(missing_docs)]
+pub struct Acked<'a> {
+    pub record: &'a RecordId,
+    pub partition: &'a TopicPartition,
+    /// -1 if the broker's answer has no offset.
+    pub offset: Offset,
+    pub event: EventId,
+}
+
+/// A partition's log as read back at the end.
+#[derive(Clone, Copy, Debug)]
+#[allow(missing_docs)]
+pub struct FinalLog<'a> {
+    pub start: Offset,
+    pub end: Offset,
+    /// In offset order.
+    pub records: &'a [LoggedRecord],
+    pub event: EventId,
+    /// Number of offsets that hold the end of a transaction instead of a record.
+    pub(crate) markers: i64,
+}
+
+impl<'a> FinalLog<'a> {
+    /// Returns the record at the offset.
+    pub fn at(&self, offset: Offset) -> Option<&'a LoggedRecord> {
+        let index = self.records.binary_search_by_key(&offset, |record| record.offset).ok()?;
+        Some(&self.records[index])
+    }
+
+    /// True if the log still holds every record that it ever got, as far as its ends show.
+    pub fn is_whole(&self) -> bool {
+        self.start == Offset(0) && self.records.len() as i64 + self.markers == self.end.0
+    }
+
+    /// Returns the workload's records from `from` up to `to`, without the latter.
+    pub fn between(&self, from: Offset, to: Offset) -> &'a [LoggedRecord] {
+        let first = self.records.partition_point(|record| record.offset < from);
+        let last = self.records.partition_point(|record| record.offset < to);
+        &self.records[first..last.max(first)]
+    }
+}

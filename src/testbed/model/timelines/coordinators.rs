@@ -1,0 +1,64 @@
+//! Follows which coordinator has loaded a group last.
+//!
+//! A broker whose metadata lags may load a group in a leader epoch that is over. So the epoch decides first, and then the
+//! order of events.
+
+use std::sync::Arc;
+
+use retrial_history::{
+    Event, EventId, EventKind, GroupChange, NodeName, PartitionChange, ReplicaChange,
+};
+use retrial_types::{SortedMap, partition_of_key};
+
+/// The topic in which coordinators keep groups and their offsets.
+pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
+
+/// The topic in which coordinators keep transactions and the identities of their producers.
+pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
+
+/// The leader epoch in which a group was loaded, if it is known, and the event.
+type Load = (Option<i32>, EventId);
+
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(super) struct Coordinators {
+    /// The number of partitions of `__consumer_offsets`.
+    partitions: i32,
+    /// The epoch in which a broker last led one of them.
+    epochs: SortedMap<(NodeName, i32), i32>,
+    /// The last load of each group by each broker.
+    loads: SortedMap<Arc<str>, SortedMap<NodeName, Load>>,
+}
+
+impl Coordinators {
+    pub(super) fn apply(&mut self, event: &Event) {
+        match &event.kind {
+            EventKind::Partition { partition, change: PartitionChange::Created { .. } }
+                if partition.topic.as_str() == OFFSETS_TOPIC =>
+            {
+                self.partitions = self.partitions.max(partition.partition + 1);
+            }
+            EventKind::Replica { partition, change: ReplicaChange::Leads { epoch, .. } }
+                if partition.topic.as_str() == OFFSETS_TOPIC =>
+            {
+                self.epochs.insert((event.node.clone(), partition.partition), *epoch);
+                // A leader that has missed the epochs in between keeps its groups, and loads none again.
+                for (group, loads) in &mut self.loads {
+                    if partition_of_key(group, self.partitions) == partition.partition {
+                        loads.insert(event.node.clone(), (Some(*epoch), event.id));
+                    }
+                }
+            }
+            EventKind::Group { group, change: GroupChange::Loaded { .. } } => {
+                let partition = partition_of_key(group, self.partitions);
+                let load = (self.epochs.get(&(event.node.clone(), partition)).copied(), event.id);
+                self.loads.entry(Arc::clone(group)).or_default().insert(event.node.clone(), load);
+            }
+            _ => {}
+        }
+    }
+
+    /// True if another coordinator has a newer load of the group than this one.
+    pub(super) fn is_replaced(&self, group: &str, coordinator: &NodeName) -> bool {
+        self.loads.get(group).is_some_and(|loads| loads.get(coordinator) < loads.values().max())
+    }
+}

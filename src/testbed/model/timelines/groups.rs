@@ -1,0 +1,153 @@
+//! Consumer groups over time: assignments and commits at the coordinator, memberships and positions at the consumers.
+
+use std::sync::Arc;
+
+use retrial_history::{
+    ClientEvent, Event, EventKind, GroupChange, NodeName, OffsetReach, ProgramEvent,
+};
+use retrial_types::{Offset, SortedMap, TopicPartition};
+
+use super::Timeline;
+
+/// The members of a group and their partitions.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Assignment {
+    /// The generation, or the group epoch with KIP-848.
+    pub generation: i32,
+    /// The clients that are members.
+    pub members: Vec<Arc<str>>,
+    /// The client to which each partition is assigned.
+    pub owners: Vec<(TopicPartition, Arc<str>)>,
+    /// The partitions that members have yet to revoke (KIP-848).
+    pub revoking: Vec<(TopicPartition, Arc<str>)>,
+    /// False while members of KIP-848 are still reconciling.
+    pub is_complete: bool,
+}
+
+/// An offset commit that a coordinator accepted.
+#[derive(Clone, PartialEq, Debug)]
+pub struct AcceptedCommit {
+    /// The offset of the next record to read.
+    pub offset: Offset,
+    /// The client that sent it.
+    pub client: Arc<str>,
+}
+
+/// A group, as its coordinators see it. Only commits are also taken from coordinators that had been replaced.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct GroupTimeline {
+    /// The broker that loaded the group last, or decided on its members.
+    pub coordinator: Timeline<NodeName>,
+    /// Each assignment that a coordinator made.
+    pub assignments: Timeline<Assignment>,
+    /// True from the start of a rebalance until the next complete assignment, or the next load.
+    pub is_rebalancing: Timeline<bool>,
+    /// The accepted commits of each partition, by its name: they outlive the deletion of a topic.
+    pub commits: SortedMap<TopicPartition, Timeline<AcceptedCommit>>,
+    /// For a share group: the first unfinished offset of each partition, as its leader reported it.
+    pub share_starts: SortedMap<TopicPartition, Timeline<Offset>>,
+}
+
+impl GroupTimeline {
+    pub(super) fn apply(&mut self, event: &Event, change: &GroupChange, is_stale: bool) {
+        match change {
+            GroupChange::OffsetsCommitted { client, offsets } => {
+                for OffsetReach { partition, offset } in offsets {
+                    let commit = AcceptedCommit { offset: *offset, client: Arc::clone(client) };
+                    self.commits.entry(partition.clone()).or_default().set(event.id, commit);
+                }
+            }
+            GroupChange::ShareLoaded { partition, start, .. }
+            | GroupChange::ShareAdvanced { partition, start } => {
+                self.share_starts.entry(partition.clone()).or_default().set(event.id, *start);
+            }
+            _ if is_stale => {}
+            GroupChange::MemberJoined { .. } => self.coordinator.set(event.id, event.node.clone()),
+            GroupChange::RebalanceStarted { .. } => self.is_rebalancing.set(event.id, true),
+            GroupChange::Loaded { .. } => {
+                self.coordinator.set(event.id, event.node.clone());
+                self.is_rebalancing.set(event.id, false);
+            }
+            GroupChange::Generation { generation, members, owners } => {
+                self.coordinator.set(event.id, event.node.clone());
+                self.assign(event, *generation, members, owners, None);
+            }
+            GroupChange::Reconciling { epoch, members, owners, revoking, .. } => {
+                self.assign(event, *epoch, members, owners, Some(revoking));
+            }
+            _ => {}
+        }
+    }
+
+    fn assign(
+        &mut self,
+        event: &Event,
+        generation: i32,
+        members: &[Arc<str>],
+        owners: &[(TopicPartition, Arc<str>)],
+        revoking: Option<&[(TopicPartition, Arc<str>)]>,
+    ) {
+        self.is_rebalancing.set(event.id, revoking.is_some());
+        let assignment = Assignment {
+            generation,
+            members: members.to_vec(),
+            owners: owners.to_vec(),
+            revoking: revoking.unwrap_or_default().to_vec(),
+            is_complete: revoking.is_none(),
+        };
+        self.assignments.set(event.id, assignment);
+    }
+}
+
+/// A consumer, as it sees itself. One that its coordinator has removed keeps its positions until it notices.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct ConsumerTimeline {
+    /// The generation that its process has joined; `None` outside of the group.
+    pub generation: Timeline<Option<i32>>,
+    /// The next offset that it reads of each partition; `None` while it does not read the partition.
+    pub positions: SortedMap<TopicPartition, Timeline<Option<Offset>>>,
+}
+
+impl ConsumerTimeline {
+    pub(super) fn is_changed_by(kind: &EventKind) -> bool {
+        use ClientEvent::{Joined, LeftGroup, Lost, PositionSet, Revoked, WentSilent};
+        matches!(
+            kind,
+            EventKind::Program(ProgramEvent::Polled { .. })
+                | EventKind::Client(Joined { .. } | LeftGroup { .. } | WentSilent { .. })
+                | EventKind::Client(PositionSet { .. } | Revoked { .. } | Lost { .. })
+        )
+    }
+
+    pub(super) fn apply(&mut self, event: &Event) {
+        match &event.kind {
+            EventKind::Client(ClientEvent::Joined { generation, .. }) => {
+                self.generation.set(event.id, Some(*generation));
+            }
+            EventKind::Client(ClientEvent::LeftGroup { .. } | ClientEvent::WentSilent { .. }) => {
+                self.generation.set(event.id, None);
+            }
+            EventKind::Client(ClientEvent::PositionSet { partition, offset, .. }) => {
+                self.positions.entry(partition.clone()).or_default().set(event.id, Some(*offset));
+            }
+            EventKind::Client(
+                ClientEvent::Revoked { partitions } | ClientEvent::Lost { partitions },
+            ) => {
+                let own = self.positions.iter_mut().filter(|(it, _)| partitions.contains(it));
+                own.for_each(|(_, position)| position.set(event.id, None));
+            }
+            EventKind::Program(ProgramEvent::Polled { records }) => {
+                for run in records.chunk_by(|one, next| one.partition == next.partition) {
+                    let last = &run[run.len() - 1];
+                    let position = self.positions.entry(last.partition.clone()).or_default();
+                    position.set(event.id, Some(last.offset + 1));
+                }
+            }
+            kind if kind.is_stop() => {
+                self.generation.set(event.id, None);
+                self.positions.values_mut().for_each(|position| position.set(event.id, None));
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,261 @@
+//! Partitions over time: leaders, ISRs and logs. A topic that is deleted and recreated has new partitions of the old names.
+
+use retrial_history::{
+    ClusterEvent, Event, EventId, EventKind, FaultKind, LogChange, MachineEvent, NodeName,
+    PartitionChange, ReplicaChange,
+};
+use retrial_types::{Offset, SortedMap, TopicPartition};
+use rustc_hash::FxHashMap as HashMap;
+
+use super::{END, Timeline};
+
+/// The leader that the controller elected.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Leadership {
+    /// `None` if no replica could be elected.
+    pub leader: Option<NodeName>,
+    /// The leader epoch.
+    pub epoch: i32,
+}
+
+/// The log of one replica. A wiped disk sets all offsets to 0.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct ReplicaLog {
+    /// The log start offset.
+    pub start: Timeline<Offset>,
+    /// The log end offset.
+    pub end: Timeline<Offset>,
+    /// The high watermark. A partition with one replica does not report it.
+    pub high_watermark: Timeline<Offset>,
+    /// Compaction has rewritten the log before this offset.
+    pub cleaned: Timeline<Offset>,
+}
+
+/// A partition from the creation of its topic to its deletion.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct Incarnation {
+    created: EventId,
+    deleted: Option<EventId>,
+    /// Each election, beginning with the first leader.
+    pub leaders: Timeline<Leadership>,
+    /// The in-sync replicas, as the controller decided them.
+    pub isr: Timeline<Vec<NodeName>>,
+    /// The replica assignment.
+    pub assigned: Timeline<Vec<NodeName>>,
+    /// The log of each broker that has had one.
+    pub logs: SortedMap<NodeName, ReplicaLog>,
+    /// The offset after each batch that a leader appended.
+    pub appended: Timeline<Offset>,
+    /// The start of the log each time that retention or an operator moved it, ascending.
+    starts: Timeline<Offset>,
+}
+
+impl Incarnation {
+    fn apply_decision(&mut self, event: EventId, change: &PartitionChange) {
+        match change {
+            PartitionChange::Created { replicas, leader, isr, epoch, .. } => {
+                self.leaders.set(event, Leadership { leader: leader.clone(), epoch: *epoch });
+                self.isr.set(event, isr.clone());
+                self.assigned.set(event, replicas.clone());
+            }
+            PartitionChange::Elected { leader, epoch, .. } => {
+                self.leaders.set(event, Leadership { leader: leader.clone(), epoch: *epoch });
+            }
+            PartitionChange::IsrShrunk { isr, .. } | PartitionChange::IsrGrown { isr, .. } => {
+                self.isr.set(event, isr.clone());
+            }
+            PartitionChange::ReplicasChanged { replicas } => {
+                self.assigned.set(event, replicas.clone());
+            }
+        }
+    }
+
+    fn apply_to_log(&mut self, event: &Event, change: &LogChange) {
+        if let Some((_, end)) = event.kind.log_end() {
+            self.log(&event.node).end.set(event.id, end);
+            if matches!(change, LogChange::Appended { .. }) {
+                self.appended.set(event.id, end);
+            }
+        }
+        match change {
+            LogChange::Restarted { offset } => self.log(&event.node).start.set(event.id, *offset),
+            LogChange::StartMoved { offset } => {
+                self.log(&event.node).start.set(event.id, *offset);
+                // Followers repeat the start that their leader has reported.
+                if self.starts.now().is_none_or(|start| start < offset) {
+                    self.starts.set(event.id, *offset);
+                }
+            }
+            LogChange::Cleaned { upto } => self.log(&event.node).cleaned.set(event.id, *upto),
+            _ => {}
+        }
+    }
+
+    fn log(&mut self, node: &NodeName) -> &mut ReplicaLog {
+        self.logs.entry(node.clone()).or_default()
+    }
+
+    /// Returns the leader just after the event.
+    pub fn leader_at(&self, event: EventId) -> Option<&NodeName> {
+        self.leaders.at(event)?.leader.as_ref()
+    }
+
+    /// Returns the start of the log when the event happened.
+    pub fn start_at(&self, event: EventId) -> Offset {
+        self.starts.at(event).copied().unwrap_or_default()
+    }
+
+    /// Returns the event by which the log's start moved past the record, if it did.
+    pub fn expiry_of(&self, offset: Offset) -> Option<EventId> {
+        let starts = self.starts.changes();
+        starts.get(starts.partition_point(|(_, start)| *start <= offset)).map(|(event, _)| *event)
+    }
+
+    /// Returns the event by which retention or an operator deleted the record, if one did.
+    pub fn deletion_of(&self, offset: Offset) -> Option<EventId> {
+        self.expiry_of(offset).or(self.deleted)
+    }
+
+    /// True if it existed at the event.
+    pub fn has(&self, event: EventId) -> bool {
+        self.created <= event && self.deleted.is_none_or(|deleted| event <= deleted)
+    }
+
+    /// Returns the deletion of the topic, if that was before the event.
+    pub fn deleted_before(&self, event: EventId) -> Option<EventId> {
+        self.deleted.filter(|deleted| *deleted < event)
+    }
+
+    /// True if its topic was deleted.
+    pub fn is_deleted(&self) -> bool {
+        self.deleted.is_some()
+    }
+
+    /// Returns the event of its creation; the first event if the history does not have that.
+    pub fn created(&self) -> EventId {
+        self.created
+    }
+
+    /// Returns the brokers that the controller assigned last.
+    pub fn replicas(&self) -> &[NodeName] {
+        self.assigned.now().map_or(&[], Vec::as_slice)
+    }
+
+    /// True if it had a single replica at some time.
+    pub fn was_alone(&self) -> bool {
+        self.assigned.changes().iter().any(|(_, replicas)| replicas.len() == 1)
+    }
+}
+
+/// Every incarnation of each partition, in order.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct Incarnations {
+    of: HashMap<TopicPartition, Vec<Incarnation>>,
+    /// Stands for partitions of which the history says nothing.
+    whole: Incarnation,
+}
+
+impl Incarnations {
+    pub(super) fn apply(&mut self, event: &Event) {
+        match &event.kind {
+            EventKind::Partition { partition, change } => {
+                if let PartitionChange::Created { .. } = change {
+                    self.create(partition, event.id);
+                }
+                self.current(partition).apply_decision(event.id, change);
+            }
+            EventKind::Log { partition, change } => {
+                self.current(partition).apply_to_log(event, change);
+            }
+            EventKind::Replica { partition, change: ReplicaChange::HighWatermark { offset } } => {
+                self.current(partition).log(&event.node).high_watermark.set(event.id, *offset);
+            }
+            EventKind::Cluster(ClusterEvent::TopicDeleted { topic }) => {
+                let of_topic = self.of.iter_mut().filter(|(it, _)| it.topic.as_str() == &**topic);
+                for last in of_topic.filter_map(|(_, all)| all.last_mut()) {
+                    last.deleted.get_or_insert(event.id);
+                }
+            }
+            EventKind::Machine(MachineEvent::Fault { fault: FaultKind::WipedDisk, .. }) => {
+                let current = self.of.values_mut().filter_map(|all| all.last_mut());
+                for log in current.filter_map(|it| it.logs.get_mut(&event.node)) {
+                    let ReplicaLog { start, end, high_watermark, cleaned } = log;
+                    for offset in [start, end, high_watermark, cleaned] {
+                        offset.set(event.id, Offset(0));
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn create(&mut self, partition: &TopicPartition, event: EventId) {
+        let all = self.of.entry(partition.clone()).or_default();
+        match all.last_mut() {
+            // A broker may open its log before the creation is reported.
+            Some(early) if early.assigned.now().is_none() && !early.is_deleted() => {
+                early.created = event;
+            }
+            _ => all.push(Incarnation { created: event, ..Incarnation::default() }),
+        }
+    }
+
+    fn current(&mut self, partition: &TopicPartition) -> &mut Incarnation {
+        let all = self.of.entry(partition.clone()).or_default();
+        if all.is_empty() {
+            all.push(Incarnation::default());
+        }
+        all.last_mut().expect("pushed above")
+    }
+
+    /// Returns the incarnation that the partition had at the event.
+    pub fn at(&self, partition: &TopicPartition, event: EventId) -> &Incarnation {
+        let all = self.of.get(partition).map_or(&[][..], |all| all);
+        let later = all.partition_point(|incarnation| incarnation.created <= event);
+        all.get(later.saturating_sub(1)).unwrap_or(&self.whole)
+    }
+
+    /// Returns the latest incarnation, whose log is read back at the end.
+    pub fn last(&self, partition: &TopicPartition) -> &Incarnation {
+        self.at(partition, END)
+    }
+
+    /// Returns the partitions that the controller had created and not deleted just after the event, sorted by name.
+    pub fn existing(&self, event: EventId) -> Vec<(&TopicPartition, &Incarnation)> {
+        let all = self.of.keys().map(|partition| (partition, self.at(partition, event)));
+        let mut existing: Vec<_> = all
+            .filter(|(_, it)| it.assigned.at(event).is_some())
+            .filter(|(_, it)| it.deleted.is_none_or(|deleted| event < deleted))
+            .collect();
+        existing.sort_unstable_by_key(|(partition, _)| *partition);
+        existing
+    }
+
+    /// Returns all incarnations of all partitions, in no order.
+    pub fn all(&self) -> impl Iterator<Item = (&TopicPartition, &Incarnation)> {
+        self.of.iter().flat_map(|(partition, all)| all.iter().map(move |it| (partition, it)))
+    }
+
+    /// True if there was a partition of this name before.
+    pub fn is_again(&self, partition: &TopicPartition, incarnation: &Incarnation) -> bool {
+        let all = self.of.get(partition).map_or(&[][..], |all| all);
+        all.first().is_some_and(|first| first.created < incarnation.created)
+    }
+
+    /// True if the partition at the end is not the first of its name.
+    pub fn was_made_again(&self, partition: &TopicPartition) -> bool {
+        self.is_again(partition, self.last(partition))
+    }
+
+    /// True if records or topics were deleted.
+    pub fn have_deletions(&self) -> bool {
+        self.all().any(|(_, it)| it.is_deleted() || it.starts.now().is_some())
+    }
+
+    /// True if there were topics, and all of them are deleted at the end.
+    pub fn are_all_deleted(&self) -> bool {
+        let mut own =
+            self.of.iter().filter(|(it, _)| !it.topic.as_str().starts_with("__")).peekable();
+        own.peek().is_some() && own.all(|(_, all)| all.last().is_some_and(Incarnation::is_deleted))
+    }
+}

@@ -1,0 +1,43 @@
+//! A value that changes with the events of a history.
+
+use retrial_history::EventId;
+
+/// An id after that of every event. `timeline.at(END)` is the latest value.
+pub const END: EventId = EventId(u32::MAX);
+
+/// The values of something, each with the event that set it.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Timeline<T>(Vec<(EventId, T)>);
+
+impl<T> Default for Timeline<T> {
+    fn default() -> Self {
+        Timeline(Vec::new())
+    }
+}
+
+impl<T> Timeline<T> {
+    pub(crate) fn set(&mut self, event: EventId, value: T) {
+        assert!(self.0.last().is_none_or(|(last, _)| *last <= event), "events come in order");
+        self.0.push((event, value));
+    }
+
+    /// Returns the value just after the event; `None` before the first one.
+    pub fn at(&self, event: EventId) -> Option<&T> {
+        self.until(event).last().map(|(_, value)| value)
+    }
+
+    /// Returns the latest value.
+    pub fn now(&self) -> Option<&T> {
+        self.0.last().map(|(_, value)| value)
+    }
+
+    /// Returns all changes, in order.
+    pub fn changes(&self) -> &[(EventId, T)] {
+        &self.0
+    }
+
+    /// Returns the changes up to and including the event, in order.
+    pub fn until(&self, event: EventId) -> &[(EventId, T)] {
+        &self.0[..self.0.partition_point(|(id, _)| *id <= event)]
+    }
+}
