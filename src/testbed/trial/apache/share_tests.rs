@@ -129,6 +129,18 @@ fn a_lock_ends_only_for_a_reason() {
 }
 
 #[test]
+fn a_lock_may_expire_early_by_the_resolution_of_kafkas_timer() {
+    let given_again_after = |time: Duration| {
+        let mut seen = Seen::with_a_lock();
+        seen.now = seen.now + time;
+        seen.gives(2, 2)
+    };
+    let rounded_down = LOCK - Duration::from_micros(999);
+    assert_eq!(given_again_after(rounded_down), ["1: the lock ran out", "2 gets jobs-0@0"]);
+    assert_eq!(given_again_after(LOCK - Duration::from_millis(5)), ["2 gets jobs-0@0"]);
+}
+
+#[test]
 fn a_group_without_a_state_begins_where_its_setting_says() {
     let read = ShareMessage::Read(states(-1, Vec::new()));
     assert_eq!(Seen::default().take(read), ["begins at 3"]);

@@ -14,6 +14,10 @@ use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
 use super::share_messages::{MemberRequest, ShareMessage, States, Ticket};
 
+/// How much earlier than its duration says a lock can expire. Kafka's `SystemTimer.add` rounds the current time down to a
+/// millisecond, and a node's clock runs a fraction of one ahead of the world's.
+const TIMER_ERROR: Duration = Duration::from_millis(2);
+
 /// The facts about a leader that no message of a share group has.
 pub trait Leader {
     fn config(&self, group: &str) -> ShareGroupConfig;
@@ -148,7 +152,7 @@ impl Shares {
                     client: client.clone(),
                     connection: ticket.0,
                     delivery: records.delivery,
-                    until: came + lasts,
+                    until: came + lasts.saturating_sub(TIMER_ERROR),
                     has_session: true,
                 };
                 if let Some(before) = partition.locks.insert(offset, lock)
