@@ -95,7 +95,14 @@ fn the_readme_lists_every_folder_of_examples() {
 }
 
 /// Runs the scenarios of a prepared folder. The error has all that `retrial` printed.
+///
+/// A seed takes other turns with another runtime or library, so the first few may miss a bug that is expected only on some
+/// seeds. More seeds decide then. They include the first ones, so an expectation for every seed fails again.
 fn run_scenarios(directory: &Path, seeds: &str) -> Result<(), String> {
+    run_seeds(directory, seeds).or_else(|_| run_seeds(directory, "1..=20"))
+}
+
+fn run_seeds(directory: &Path, seeds: &str) -> Result<(), String> {
     let output = Command::new(env!("CARGO_BIN_EXE_retrial"))
         .args(["run", ".", "--seeds", seeds])
         .current_dir(directory)
