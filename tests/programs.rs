@@ -130,6 +130,17 @@ fn a_program_that_cannot_start_is_restarted_ever_more_slowly() {
     assert_eq!(pauses[..9], [1, 1, 1, 2, 4, 8, 16, 30, 30]);
 }
 
+#[test]
+fn a_jvm_can_write_temporary_files_and_their_path_is_not_recorded() {
+    let jdk = environment::run(Command::new("javac").arg("-version")).map(|_| PathBuf::new());
+    if or_skip("a JDK", jdk).is_none() {
+        return;
+    }
+    let script = "cd tmp && java -XX:TieredStopAtLevel=1 ../Temporary.java";
+    let trial = run(&[&format!("producers.shop.program=['sh', '-c', '{script}']")], 1);
+    assert_eq!(told(&trial), ["created"]);
+}
+
 /// Starts a server that takes a third of a real second to answer a line in capitals, and returns its port.
 #[allow(clippy::disallowed_methods, reason = "a real server")]
 fn slow_server() -> u16 {

@@ -20,7 +20,7 @@ use retrial_wire::{Mention, Untraced, Wire, Written};
 use super::{
     effects::Effects,
     folder::Folders,
-    java::switch_threads,
+    java::{add_jvm_option, switch_threads},
     printed::{Complaints, Lines},
 };
 use crate::{
@@ -173,10 +173,10 @@ fn variables(
 #[allow(clippy::disallowed_methods, reason = "the way to the program's interpreter")]
 fn add_paths(program: &mut retrial_kernel::Program) {
     let passed_on = PASSED_ON.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
-    let own = [
-        ("HOME", program.directory.clone().into()),
-        ("TMPDIR", program.directory.join("tmp").into()),
-    ];
+    let temporary = program.directory.join("tmp");
+    // A JVM ignores `TMPDIR`.
+    add_jvm_option(&mut program.environment, &format!("-Djava.io.tmpdir={}", temporary.display()));
+    let own = [("HOME", program.directory.clone().into()), ("TMPDIR", temporary.into())];
     for (name, value) in passed_on.chain(own) {
         if program.environment.iter().all(|(given, _)| given != name) {
             program.environment.push((name.into(), value));

@@ -2,6 +2,8 @@
 
 use std::{collections::VecDeque, fmt};
 
+use super::java::is_echo_of_options;
+
 /// The longest line that is kept. The rest of a longer one is left out.
 const LONGEST: usize = 2_000;
 
@@ -27,7 +29,7 @@ impl Lines {
     pub fn rest(&mut self) -> Option<String> {
         let line = std::mem::take(&mut self.0);
         let line = String::from_utf8_lossy(&line).trim_end().to_owned();
-        (!line.is_empty()).then_some(line)
+        (!line.is_empty() && !is_echo_of_options(&line)).then_some(line)
     }
 }
 

@@ -12,6 +12,7 @@ use std::{
     process::Command,
 };
 
+use super::options::add_jvm_option;
 use super::tools::{JARS, bring, cached_folder, compile, run};
 
 const SOURCES: [(&str, &str); 2] = [
@@ -21,9 +22,6 @@ const SOURCES: [(&str, &str); 2] = [
 
 /// The library that rewrites classes. This release reads those of Java 25.
 const ASM: [&str; 3] = ["org.ow2.asm", "asm", "9.8"];
-
-/// Every JVM takes options from this variable, also one that a script starts.
-const OPTIONS: &str = "JAVA_TOOL_OPTIONS";
 
 /// Gives the agent to each JVM that starts with this environment.
 ///
@@ -35,11 +33,7 @@ pub fn switch_threads(
 ) -> Result<(), String> {
     let agent =
         prepare().map_err(|error| format!("thread-switches needs Maven and a JDK: {error}"))?;
-    let option = format!("\"-javaagent:{}={probability}\"", agent.display());
-    match environment.iter_mut().find(|(name, _)| name == OPTIONS) {
-        Some((_, options)) => options.push(format!(" {option}")),
-        None => environment.push((OPTIONS.into(), option.into())),
-    }
+    add_jvm_option(environment, &format!("-javaagent:{}={probability}", agent.display()));
     Ok(())
 }
 

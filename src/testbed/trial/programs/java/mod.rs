@@ -1,8 +1,10 @@
-//! All that trials need of Java: its tools, and an agent that switches threads.
+//! All that trials need of Java: its tools, options for JVMs, and an agent that switches threads.
 #![allow(clippy::disallowed_methods, reason = "jars are real files, and are prepared in real time")]
 
 mod agent;
+mod options;
 mod tools;
 
 pub use agent::switch_threads;
+pub use options::{add_jvm_option, is_echo_of_options};
 pub use tools::{JARS, bring, cached_folder, compile, run};
