@@ -27,8 +27,8 @@ pub(super) fn explain(args: &Explain, streams: &mut Streams) -> anyhow::Result<E
             let mut text = format!("error: nothing is named `{name}`\n");
             if similar.is_empty() {
                 text.push_str(
-                    "  = help: there are settings of Kafka, guarantees, causes, facts, events, actions, \
-                     errors and the other words of scenario files\n",
+                    "  = help: there are settings of Kafka, guarantees, causes, exemptions, facts, \
+                     events, actions, errors and the other words of scenario files\n",
                 );
             } else {
                 let names: Vec<String> = similar.iter().map(|name| format!("`{name}`")).collect();

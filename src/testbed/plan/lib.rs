@@ -7,6 +7,7 @@
 mod action;
 mod actor;
 mod apache;
+mod cause;
 mod chaos;
 mod clients;
 mod cluster;
@@ -32,11 +33,12 @@ pub use actor::{
     TextTemplate,
 };
 pub use apache::{Obstacle, Part};
+pub use cause::{BugIn, Cause};
 pub use chaos::{ChaosFault, ChaosPlan};
 pub use cluster::{ClusterPlan, Controllers, TopicPlan};
 pub use duration::{Span, SpanRange, SpanShape};
 pub use exemption::Exemption;
-pub use expect::{Cause, Comparison, Expectation, ExpectedVerdict, FactKind, RecordAt, Tolerance};
+pub use expect::{Comparison, Expectation, ExpectedVerdict, FactKind, RecordAt, Tolerance};
 pub use guarantee::{Guarantee, Subject};
 pub use placement::replicas_of_topics;
 pub use program::{Command, Environment, ServiceCall, Visible};

@@ -3,7 +3,7 @@
 use indexmap::IndexMap;
 use retrial_behaviour::{Switch, switches};
 use retrial_config::{Kind, Row, Side, Support, rows};
-use retrial_plan::{Action, ClientLibrary, Guarantee};
+use retrial_plan::{Action, BugIn, Cause, ClientLibrary, Exemption, Guarantee};
 use schemars::schema_for;
 use serde_json::Value;
 
@@ -12,10 +12,12 @@ use super::words::{
     CALLS, CONCEPTS, ERRORS, Examples, Explanation, NAME, Path, Word, keys, nearest,
 };
 
+const CAUSE: &str = "a cause of a broken guarantee";
+
 /// The enumerations of the plan's types, each with its description and a line of example, in the order of the list.
 const ENUMERATIONS: [(&str, &str, &str); 15] = [
     ("Guarantee", "a guarantee", "guarantee = {}"),
-    ("Cause", "a cause of a broken guarantee", "cause = {}"),
+    ("Cause", CAUSE, "cause = {}"),
     ("FactKind", "a fact to expect", "fact = {}"),
     ("EventName", "an event to wait for", "when = {}"),
     ("Action", "an action of a step", "do = {}"),
@@ -114,6 +116,7 @@ pub(crate) fn explanations() -> Vec<Explanation> {
             all.push(value(word, kind, example));
         }
     }
+    all.extend(exemptions());
     all.extend(switches().iter().map(behaviour));
     all.extend(words(CONCEPTS, "a term of Kafka"));
     all.extend(words(CALLS, "a call of Kafka's clients"));
@@ -133,12 +136,40 @@ fn value(word: &Value, kind: &str, example: &str) -> Explanation {
         let subjects: Vec<&str> = guarantee.subjects().iter().map(|one| one.word()).collect();
         details.push(("of", subjects.join(", ")));
     }
+    if let Some(cause) = Cause::ALL.iter().find(|one| kind == CAUSE && one.to_string() == name) {
+        let component = cause.bug().map(|bug| match bug {
+            BugIn::Broker => "the broker",
+            BugIn::Client => "the client library",
+            BugIn::Either => "the broker or the client library",
+        });
+        details.extend(component.map(|component| ("bug in", component.to_owned())));
+        details.push(("remedy", cause.remedy().to_owned()));
+    }
     if kind == "an action of a step" {
         details.extend(action_keys(name).map(|keys| ("keys", keys)));
     }
     details.push(("example", example.replace("{}", &format!("{name:?}"))));
     let paths = vec![Path::below(&[], name)];
     Explanation { details, paths, ..Explanation::new(name, kind, &meaning) }
+}
+
+/// Explains the exemptions. Verdicts name them, but scenario files do not.
+fn exemptions() -> Vec<Explanation> {
+    let schema = schema_for!(Exemption).to_value();
+    let words = schema["oneOf"].as_array().into_iter().flatten();
+    let explained = words.zip(Exemption::ALL).map(|(word, exemption)| {
+        let name = exemption.to_string();
+        let meaning = word["description"].as_str().unwrap_or_default().replace('\n', " ");
+        Explanation {
+            details: vec![
+                ("scope", exemption.scope().into()),
+                ("source", exemption.source().into()),
+            ],
+            paths: vec![Path::below(&[], &name)],
+            ..Explanation::new(&name, "an exemption from a check", &meaning)
+        }
+    });
+    explained.collect()
 }
 
 /// Returns the keys that a step with this action has, those in brackets if it wants.
@@ -277,7 +308,7 @@ fn kind(kind: Kind) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Explanation, explain, explanations};
+    use super::{Cause, Exemption, Explanation, explain, explanations, vocabulary};
     use crate::{Scenario, words::EXAMPLES};
 
     #[test]
@@ -326,6 +357,34 @@ mod tests {
     fn a_name_with_several_meanings_tells_them_all() {
         let text = explain("lying-disk").unwrap();
         assert!(text.contains("a cause") && text.contains("an action"), "{text}");
+    }
+
+    #[test]
+    fn a_cause_is_explained_with_one_sentence_on_what_to_change() {
+        let text = explain("retry-duplicate").unwrap();
+        assert!(text.contains("remedy   Set enable.idempotence=true.\n"), "{text}");
+        assert!(!text.contains("bug in"), "{text}");
+        let text = explain("taken-for-duplicate").unwrap();
+        assert!(text.contains("bug in   the client library\n"), "{text}");
+        for cause in Cause::ALL {
+            let remedy = cause.remedy();
+            assert!(remedy.ends_with('.') && !remedy.contains(". "), "{cause}: {remedy}");
+        }
+    }
+
+    #[test]
+    fn every_exemption_is_listed_and_explained_with_scope_and_source() {
+        let text = explain("superseded-by-compaction").unwrap();
+        assert!(text.contains("compacted partition") && text.contains("LogCleaner"), "{text}");
+        let list = vocabulary(100);
+        for exemption in Exemption::ALL {
+            let text = explain(&exemption.to_string()).unwrap();
+            assert!(
+                text.contains(exemption.scope()) && text.contains(exemption.source()),
+                "{text}"
+            );
+            assert!(list.contains(&exemption.to_string()), "{exemption}");
+        }
     }
 
     #[test]
