@@ -1,19 +1,20 @@
 //! The programs that use the cluster: producers, consumer groups and readers.
 
-use std::fmt;
+use std::{borrow::Cow, fmt};
 
 use indexmap::IndexMap;
 use retrial_types::TopicPartition;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{MapAccess, value::MapAccessDeserializer};
 use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use super::settings::{
     consumer_settings, group_settings, member_settings, producer_settings, settings, some_settings,
 };
 use super::written::{Written, written};
 use super::{
-    ClientLibrary, Command, ConfigMap, Environment, EventName, RecordAt, Span, SpanRange, Visible,
+    ClientLibrary, Command, ConfigMap, Effects, Environment, EventName, RecordAt, Span, SpanRange,
     expect::records, trigger::one,
 };
 
@@ -42,6 +43,16 @@ impl TextTemplate {
             let is_placeholder = is_word && !inside.is_empty();
             (is_placeholder && number(inside, 0).is_none()).then_some(inside)
         })
+    }
+
+    /// Returns the template with the UUID of a producer's record `i` in place of `{uuid}`.
+    pub fn with_uuid(&self, producer: &str, i: u64) -> Cow<'_, Self> {
+        if !self.0.contains("{uuid}") {
+            return Cow::Borrowed(self);
+        }
+        let hash = xxh3_128_with_seed(producer.as_bytes(), i);
+        let uuid = uuid::Builder::from_random_bytes(hash.to_be_bytes()).into_uuid();
+        Cow::Owned(TextTemplate(self.0.replace("{uuid}", &uuid.to_string())))
     }
 
     /// Returns the text of record `i`.
@@ -153,7 +164,7 @@ pub struct ProducerPlan {
     /// Time between two sends.
     #[serde(default)]
     pub every: SpanRange,
-    /// Key of each record; {i} is its number, {i%4} the remainder.
+    /// Key of each record; {i} is its number, {i%4} the remainder, and {uuid} an id that no other record has.
     pub key: Option<TextTemplate>,
     /// Value of each record, with the same placeholders.
     #[serde(default)]
@@ -269,12 +280,20 @@ pub struct GroupPlan {
     /// Environment variables of the program. {member} is its machine's name, with - for /, and {i} its number.
     #[serde(default, skip_serializing_if = "Environment::is_empty")]
     pub env: Environment,
-    /// How it shows that the program has done its work for a record: { line = "charged {record}" }, { topic =
-    /// "invoices" } or { call = "POST http://payments/charges" }. An effect names its record by the record's key or by
-    /// words of its value. A line may also name its place, like orders-0@17. Records that an effect does not tell apart
-    /// are counted in their order.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub effect: Option<Visible>,
+    /// How the program shows that it has processed a record: { line = "charged {record}" }, { topic = "invoices" } or
+    /// { call = "POST http://payments/charges" }. In a list of effects, a record needs all of them, or one with
+    /// alternative = true. A record that the program sends on to a topic that it consumes itself, such as a retry topic,
+    /// stays the same piece of work.
+    ///
+    /// An effect names the received records whose id it contains. An id is the record's place (orders-0@17), its whole
+    /// value, or a field of its key or value that is different in each record of the topic. Fields are the values in
+    /// JSON, the words of other text, and the strings in binary values. An id with letters and digits, like order-3 or a
+    /// UUID, counts anywhere. A number or a plain word could be anything, so it counts only if it stands alone or under
+    /// the id's name ({"id": 3}, order_id=3, "ids": [3, 4]). An effect with several ids covers a batch. If an effect
+    /// names no record, or can be read in two ways, the verdicts about the group's work are unknown: put {uuid} into the
+    /// value and into the effect, or name the field with the key `id`.
+    #[serde(default, skip_serializing_if = "Effects::is_empty")]
+    pub effect: Effects,
     /// The topics that the group subscribes to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub topics: Vec<String>,
@@ -621,6 +640,16 @@ mod tests {
         let text = |template: &str| TextTemplate(template.into()).render(9);
         assert_eq!(text("user-{i%4}-{i}"), "user-1-9");
         assert_eq!(text("{\"id\": {i}}"), "{\"id\": 9}");
+    }
+
+    #[test]
+    fn a_uuid_depends_on_the_producer_and_the_number_only() {
+        let template = TextTemplate("{uuid}".into());
+        let text = |producer, i| template.with_uuid(producer, i).render(i);
+        assert_eq!(text("shop", 1), text("shop", 1));
+        assert_ne!(text("shop", 1), text("shop", 2));
+        assert_ne!(text("shop", 1), text("web", 1));
+        assert_eq!(uuid::Uuid::parse_str(&text("shop", 1)).unwrap().get_version_num(), 4);
     }
 
     #[test]

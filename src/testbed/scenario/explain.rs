@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::schema;
 use super::words::{
-    CALLS, CONCEPTS, ERRORS, Examples, Explanation, NAME, Path, Word, keys, nearest,
+    CALLS, CONCEPTS, ERRORS, Examples, Explanation, NAME, PROGRAM_ERRORS, Path, Word, keys, nearest,
 };
 
 const CAUSE: &str = "a cause of a broken guarantee";
@@ -121,6 +121,7 @@ pub(crate) fn explanations() -> Vec<Explanation> {
     all.extend(words(CONCEPTS, "a term of Kafka"));
     all.extend(words(CALLS, "a call of Kafka's clients"));
     all.extend(words(ERRORS, "an error, as its client names it"));
+    all.extend(words(PROGRAM_ERRORS, "an error of a real program"));
     let sides = [Side::Producer, Side::Consumer, Side::Topic, Side::Group, Side::Broker];
     all.extend(sides.into_iter().flat_map(rows).map(|row| setting(row, &examples)));
     all.extend(sides.into_iter().flat_map(own_names));

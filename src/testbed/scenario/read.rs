@@ -181,7 +181,8 @@ fn suggest(word: &str, known: &[&'static str]) -> String {
 
 /// Returns a table's name for messages: `[producers.shop]`, `[[step]]`, or `start` for an inline table.
 fn table_name(path: &[Part]) -> String {
-    const IN_LINE: [&str; 6] = ["start", "every", "process", "latency", "controllers", "seek"];
+    const IN_LINE: [&str; 7] =
+        ["effect", "start", "every", "process", "latency", "controllers", "seek"];
     let mut names = Vec::new();
     for part in path {
         match part {

@@ -84,7 +84,7 @@ impl Clients<'_> {
         }
         for (key, template) in [("key", plan.key.as_ref()), ("value", Some(&plan.value))] {
             if let Some(template) = template {
-                check_template(template, at.value(key), found);
+                check_template(&template.with_uuid(name, 0), at.value(key), found);
             }
         }
         self.start(name, &plan.start, at, found);
@@ -355,7 +355,7 @@ fn legal(name: &str) -> bool {
 
 pub(super) fn check_template(template: &TextTemplate, place: Place, found: &mut Findings) {
     if let Some(unknown) = template.unknown_placeholder() {
-        let help = "{i} is the number of the record or member, {i%4} its remainder";
+        let help = "{i} is the number of the record or member, {i%4} its remainder; `key` and `value` may also have {uuid}";
         found.add(place, format!("`{{{unknown}}}` stands for nothing")).help(help);
     }
 }

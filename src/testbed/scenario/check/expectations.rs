@@ -4,7 +4,7 @@ use retrial_plan::{Expectation, ExpectedVerdict, FactKind, Subject};
 
 use super::{references::References, spot::Spot};
 use crate::problem::{Findings, Place};
-use crate::words::{ERRORS, did_you_mean};
+use crate::words::{ERRORS, PROGRAM_ERRORS, did_you_mean};
 
 /// The subjects of a fact.
 enum Known {
@@ -26,12 +26,11 @@ fn known(fact: FactKind) -> Known {
         Generation | Rebalances | IdleMembers => Known::Of(&[Group]),
         Error => Known::Of(&[Producer, Group, Member, Reader]),
         Records => Known::Of(&[Topic, Partition]),
-        Acked => Known::Of(&[Producer]),
+        Acked | Retries => Known::Of(&[Producer, Group, Member]),
         Delivered | Processed | SentToFollower => Known::Of(&[Group, Member, Reader]),
         Standstill => Known::OfOrInPartition(&[Group, Member, Reader]),
         Unowned | Overlap | Moves => Known::OfOrInPartition(&[Group]),
         Batches | Deduplicated => Known::Of(&[Topic, Partition]),
-        Retries => Known::Of(&[Producer]),
         Leader | Epoch | Isr | Hw => Known::Of(&[Partition]),
         Elections => Known::Of(&[Topic, Partition]),
         Leads | Replicas => Known::Of(&[Broker]),
@@ -68,6 +67,14 @@ impl Expectations<'_> {
                         self.references.check(of, at.value("of"), allowed, found);
                     }
                     Known::GroupInPartition => self.pair(of, at.value("of"), found),
+                }
+                let names = self.references.names;
+                if matches!(fact, FactKind::Acked | FactKind::Retries)
+                    && matches!(names.subject(of), Some(Subject::Group | Subject::Member))
+                    && !names.produces(of)
+                {
+                    let message = format!("`{fact}` counts sends, and `{of}` has no producer");
+                    found.add(at.value("of"), message);
                 }
                 error_name(*fact, name.as_deref(), at, found);
                 match after {
@@ -113,9 +120,10 @@ fn error_name(fact: FactKind, name: Option<&str>, at: Spot<'_>, found: &mut Find
             found.add(place, message).label("no run can show it");
         }
         (FactKind::Error | FactKind::Retries, Some(name)) => {
-            if !ERRORS.iter().any(|error| error.name == name) {
+            let known = ERRORS.iter().chain(PROGRAM_ERRORS).map(|error| error.name);
+            if !known.clone().any(|known| known == name) {
                 let problem = found.add(place, format!("no client reports `{name}`"));
-                problem.help = did_you_mean(name, ERRORS.iter().map(|error| error.name));
+                problem.help = did_you_mean(name, known);
             }
         }
         (_, Some(_)) => {

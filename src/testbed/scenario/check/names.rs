@@ -24,7 +24,7 @@ pub(crate) struct Names {
     pub producers: SortedMap<String, Option<i64>>,
     /// Machine names of each group's members.
     pub groups: SortedMap<String, Vec<String>>,
-    /// The groups whose members have a producer, and these members.
+    /// The groups whose members have a producer or run a real program, and these members.
     with_producer: SortedSet<String>,
     pub readers: SortedSet<String>,
     pub services: SortedSet<String>,
@@ -48,7 +48,7 @@ impl Names {
         }
         for (entry, group) in root.tables("groups") {
             let members = members(&entry.key, group.get("members"));
-            if group.table("producer").is_some() {
+            if group.table("producer").is_some() || group.get("program").is_some() {
                 names.with_producer.extend(members.iter().cloned());
                 names.with_producer.insert(entry.key.clone());
             }

@@ -1,9 +1,9 @@
 //! Checks real programs, and what a file says beside them.
 
-use retrial_plan::{Command, GroupPlan, ProducerPlan, ServiceCall, Subject, Visible};
+use retrial_plan::{Command, EffectPlan, GroupPlan, ProducerPlan, ServiceCall, Subject, Visible};
 
 use super::{references::References, spot::Spot};
-use crate::problem::Findings;
+use crate::problem::{Findings, Place};
 
 /// The keys that have a meaning for a real program. The others describe a simulated client.
 pub(crate) const OF_PRODUCERS: [&str; 5] = ["program", "env", "topic", "start", "app"];
@@ -38,13 +38,30 @@ pub(super) fn group(
     };
     command(program, at, found);
     only(&OF_GROUPS, at, found);
-    let Some(effect) = &plan.effect else { return true };
-    if let Some(problem) = effect.problem() {
-        found.add(at.value("effect"), problem);
-        return true;
+    for (index, effect) in plan.effect.iter().enumerate() {
+        let place = at.item("effect", index);
+        self::effect(effect, place, references, found);
+        if plan.effect[..index].iter().any(|earlier| earlier.visible == effect.visible) {
+            found.add(place, format!("the effect {} is listed twice", effect.visible));
+        }
     }
-    let place = at.value("effect");
-    match effect {
+    if !plan.effect.is_empty() && plan.effect.iter().all(|effect| effect.is_alternative) {
+        found
+            .add(at.value("effect"), "all effects are alternatives, so none is required")
+            .help("remove `alternative` from the effect that a record usually has");
+    }
+    true
+}
+
+fn effect(plan: &EffectPlan, place: Place, references: References<'_>, found: &mut Findings) {
+    if plan.id.as_ref().is_some_and(|id| !id.contains(char::is_alphabetic)) {
+        found.add(place, "`id` is the name of a field, like \"order_id\"");
+    }
+    if let Some(problem) = plan.visible.problem() {
+        found.add(place, problem);
+        return;
+    }
+    match &plan.visible {
         Visible::Line(_) => {}
         Visible::Topic(topic) => {
             references.check(topic, place, &[Subject::Topic], found);
@@ -55,7 +72,6 @@ pub(super) fn group(
             }
         }
     }
-    true
 }
 
 fn command(program: &Command, at: Spot<'_>, found: &mut Findings) {

@@ -285,9 +285,9 @@ fn reporters(event: EventName) -> &'static [Subject] {
             &[Broker, Controller]
         }
         Fenced | Unfenced | Registered => &[Broker],
-        Retried | EpochBumped => &[Producer, Group, Member],
+        Retried | EpochBumped | Failed => &[Producer, Group, Member],
         Acked => &[Producer, Group, Member, Partition, Topic],
-        Failed | Done => &[Producer],
+        Done => &[Producer],
         Polled | Committing | Committed | CommitFailed => &[Group, Member, Reader],
         Processing | Processed | Positioned => &[Group, Member, Reader, Partition, Topic],
         Joined | Left | Revoked | Acknowledged => &[Group, Member],
@@ -295,7 +295,7 @@ fn reporters(event: EventName) -> &'static [Subject] {
         | OffsetsAccepted | OffsetsRefused | OffsetsRemoved | Acquired | Settled => {
             &[Group, Broker]
         }
-        Started => &[Broker, Controller, Producer, Group, Member, Reader],
+        Started => &[Broker, Controller, Producer, Group, Member, Reader, Service],
         Error | TransactionBegun | TransactionEnding | TransactionCommitted
         | TransactionAborted => &[Group, Member, Reader, Producer],
         OffsetsSent => &[Group, Member],
@@ -310,6 +310,7 @@ fn is_of_producers(event: EventName) -> bool {
     matches!(
         event,
         Sent | Acked
+            | Failed
             | Retried
             | EpochBumped
             | OffsetsSent

@@ -1,5 +1,9 @@
 //! Real programs in scenario files, and what cannot stand beside them.
 
+use std::sync::Arc;
+
+use retrial_plan::Plan;
+
 use super::load;
 
 #[test]
@@ -33,4 +37,56 @@ for = "1s"
     );
     let found = found.expect_err("nothing of this is possible").to_string();
     insta::assert_snapshot!(found);
+}
+
+/// Loads a file whose group `billing` runs a real program. `rest` continues the group's table.
+fn with_program(rest: &str) -> Result<Arc<Plan>, String> {
+    let text = format!(
+        "scenario = 1\ntitle = \"t\"\n[topics.orders]\n[topics.dlq]\n\
+         [groups.billing]\ntopics = [\"orders\"]\nprogram = [\"billing\"]\n{rest}"
+    );
+    load(&text).map(|scenario| scenario.plan).map_err(|problems| problems.to_string())
+}
+
+#[test]
+fn a_group_has_a_list_of_effects() {
+    let effects =
+        r#"effect = [{ line = "ok {record}", id = "n" }, { topic = "dlq", alternative = true }]"#;
+    let plan = with_program(effects).unwrap();
+    let alternatives = plan.groups["billing"].effect.iter().map(|effect| effect.is_alternative);
+    assert_eq!(alternatives.collect::<Vec<_>>(), [false, true]);
+    assert!(crate::to_toml(&plan).contains(effects));
+}
+
+#[test]
+fn effects_that_cannot_work_are_rejected() {
+    for (effects, message) in [
+        (r#"{ line = "ok {record}", topic = "dlq" }"#, "exactly one of"),
+        (r#"[{ topic = "dlq", alternative = true }]"#, "none is required"),
+        (r#"[{ topic = "dlq" }, { topic = "dlq" }]"#, "listed twice"),
+        (r#"[{ topic = "dlq" }, { topic = "mails" }]"#, "`mails`"),
+        (r#"[{ topic = "dlq", alternativ = true }]"#, "did you mean `alternative`"),
+        (r#"{ topic = "dlq", id = "" }"#, "the name of a field"),
+    ] {
+        let problems = with_program(&format!("effect = {effects}")).unwrap_err();
+        assert!(problems.contains(message), "{problems}");
+    }
+}
+
+#[test]
+fn steps_and_facts_know_the_sends_and_errors_of_a_real_member() {
+    for event in ["sent", "acked", "failed", "transaction-committed"] {
+        let step = format!(
+            "[[step]]\nwhen = \"{event}\"\nof = \"billing/1\"\ndo = \"crash\"\nnode = \"billing/1\""
+        );
+        with_program(&step).unwrap();
+    }
+    for fact in [
+        "\"acked\"",
+        "\"retries\"",
+        "\"error\"\nname = \"ProgramFailed\"",
+        "\"error\"\nname = \"NoAnswer\"",
+    ] {
+        with_program(&format!("[[expect]]\nof = \"billing\"\nis = \"0\"\nfact = {fact}")).unwrap();
+    }
 }

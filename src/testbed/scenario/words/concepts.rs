@@ -53,6 +53,11 @@ words! {
     "last-stable-offset": "The offset before which all transactions have ended. Consumers with isolation.level=read_committed read up to it."
     "idempotent-effect": "An effect that is the same if it is applied twice, such as setting a value by key. With it, repeated records do no harm."
     "KAFKA_BOOTSTRAP_SERVERS": "The environment variable in which a real program finds the brokers."
+}
+
+words! {
+    /// The errors that Retrial records for real programs.
+    PROGRAM_ERRORS
     "ProgramFailed": "A real program ended with an error or by a signal, or broke a limit. The message has its last lines on standard error."
     "NoAnswer": "A real program called a service, and the connection ended without an answer."
     "OtherGroup": "A real program joined a group that has another name than in the scenario. [groups.NAME] must have its group.id."

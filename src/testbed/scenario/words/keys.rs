@@ -8,7 +8,7 @@ use super::{Examples, Explanation, NAME, Path};
 const ORDER: [&str; 7] = ["cluster", "topics", "producers", "groups", "readers", "step", "expect"];
 
 /// Keys of values that may also be a small table: name, key, example and meaning.
-const INLINE: [(&str, &str, &str, &str); 10] = [
+const INLINE: [(&str, &str, &str, &str); 12] = [
     (
         "apart",
         "controllers",
@@ -22,10 +22,32 @@ const INLINE: [(&str, &str, &str, &str); 10] = [
         "line",
         "effect",
         "effect = { line = \"charged {record}\" }",
-        "A line that the program prints.",
+        "A line that the program prints, on either stream. The pattern must match the whole line. {record} is text that \
+         names the record, {records} a list of ids, and {*} any other text, such as a logger's prefix: \
+         \"{*} INFO charged {record}\". {key} and {value} are the record's key and value; {topic}, {partition} and \
+         {offset} are the parts of its place.",
     ),
     ("topic", "effect", "effect = { topic = \"mails\" }", "The topic that the program writes to."),
-    ("call", "effect", CALL, "The call of a service that the program makes."),
+    (
+        "call",
+        "effect",
+        CALL,
+        "A call that the program makes, and that the service does not reject. The whole path must match; it may have \
+         {record} and {*}. Without {record}, the query and the body name the record.",
+    ),
+    (
+        "id",
+        "effect",
+        "effect = { topic = \"invoices\", id = \"source\" }",
+        "The name of the field that holds the record's id: in the effect, in the record, or in both. Other fields \
+         there are ignored. Without it, `id` and the topic's name (`order`, `order_id`) are preferred.",
+    ),
+    (
+        "alternative",
+        "effect",
+        "effect = [{ line = \"charged {record}\" }, { topic = \"orders-dlq\", alternative = true }]",
+        "True if this effect completes a record in place of the required ones, as a dead-letter topic does.",
+    ),
     ("min", "latency", LATENCY, "The shortest time."),
     ("max", "latency", LATENCY, "The longest time."),
     ("shape", "latency", LATENCY, "The distribution between them: uniform or exp."),

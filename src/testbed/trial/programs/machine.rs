@@ -111,7 +111,7 @@ pub fn add_programs(
     for (name, group) in &plan.groups {
         let Some(command) = &group.program else { continue };
         for (index, member) in group.members.iter().enumerate() {
-            let effects = group.effect.as_ref().map(Effects::new).transpose()?;
+            let effects = group.effect.first().map(|it| Effects::new(&it.visible)).transpose()?;
             add(
                 plan,
                 Real {

@@ -7,10 +7,10 @@ use retrial_config::{
     BrokerConfig, CleanupPolicy, ConfigError, GroupProtocol, IsolationLevel, ProducerConfig,
     Settings, ShareGroupConfig, Side, TopicConfig,
 };
-use retrial_history::{GroupSetup, ProducerSetup, Setup, TopicSetup};
+use retrial_history::{EffectSetup, GroupSetup, ProducerSetup, Setup, TopicSetup};
 use retrial_plan::{
-    Action, ClientLibrary, ConfigMap, EffectKind, GroupPlan, Plan, ReaderPlan, SeekTo, Step,
-    Visible,
+    Action, ClientLibrary, ConfigMap, EffectKind, EffectPlan, GroupPlan, Plan, ReaderPlan, SeekTo,
+    Step, Visible,
 };
 use retrial_types::Offset;
 
@@ -163,9 +163,9 @@ fn of_group(name: &str, plan: &GroupPlan, whole: &Plan, shares: ShareGroupConfig
         topics: whole.topics_of(plan).into_iter().map(Into::into).collect(),
         members: plan.members.iter().map(|member| member.as_str().into()).collect(),
         effect: effect(plan),
-        effects: Vec::new(),
+        effects: plan.effect.iter().map(of_effect).collect(),
         program: plan.is_program(),
-        shows_work: !plan.is_program() || plan.effect.is_some(),
+        shows_work: !plan.is_program() || !plan.effect.is_empty(),
         reader: false,
         deleted_by: (0..steps.len())
             .filter(|step| deletes_offsets(&steps[*step], name, plan))
@@ -192,11 +192,19 @@ fn reconfigures(step: &Step, group: &GroupPlan) -> bool {
 
 /// Returns the kind of a group's effects. Those of a real program are seen, or there are none.
 fn effect(plan: &GroupPlan) -> EffectKind {
-    match &plan.effect {
+    match plan.effect.iter().find(|effect| !effect.is_alternative).map(|effect| &effect.visible) {
         Some(Visible::Line(_) | Visible::Call(_)) => EffectKind::Append,
         Some(Visible::Topic(_)) => EffectKind::Produce,
         None if plan.is_program() => EffectKind::None,
         None => plan.app.effect,
+    }
+}
+
+fn of_effect(plan: &EffectPlan) -> EffectSetup {
+    EffectSetup {
+        name: plan.visible.to_string().into(),
+        is_alternative: plan.is_alternative,
+        is_printed: matches!(plan.visible, Visible::Line(_)),
     }
 }
 

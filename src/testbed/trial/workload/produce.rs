@@ -9,7 +9,7 @@ use retrial_client::{ClientError, ProducerRecord};
 use retrial_config::ProducerConfig;
 use retrial_env::{Address, Env, Instant};
 use retrial_history::{ProgramEvent, RecordId, TransactionResult};
-use retrial_plan::{AwaitSend, OnSendError, ProducerExit, ProducerPlan};
+use retrial_plan::{AwaitSend, OnSendError, ProducerExit, ProducerPlan, TextTemplate};
 use retrial_types::TopicName;
 
 use super::pace::{Failures, draw};
@@ -212,8 +212,11 @@ impl Run {
             }
             self.in_hand.push(id.clone());
         }
-        let key = plan.key.as_ref().map(|key| Bytes::from(key.render(number)));
-        let value = (!plan.tombstones).then(|| Bytes::from(plan.value.render(number)));
+        let render = |text: &TextTemplate| {
+            Bytes::from(text.with_uuid(&self.app.name, number).render(number))
+        };
+        let key = plan.key.as_ref().map(render);
+        let value = (!plan.tombstones).then(|| render(&plan.value));
         let mut record = ProducerRecord::new(self.app.topic.clone(), key, value);
         record.partition = plan.partition;
         self.sending.send(id, None, record).await;

@@ -1,0 +1,181 @@
+//! The effects by which a real program shows that it has processed a record.
+
+use std::{fmt, ops::Deref, str::FromStr};
+
+use schemars::JsonSchema;
+use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
+use serde::de::{MapAccess, SeqAccess};
+use serde::{Deserialize, Serialize};
+
+use crate::written::{Written, written};
+
+/// The effects of a group. A file has one table, or a list of tables.
+#[derive(Clone, PartialEq, Eq, Default, Debug)]
+pub struct Effects(pub Vec<EffectPlan>);
+
+impl Effects {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+impl Deref for Effects {
+    type Target = [EffectPlan];
+
+    fn deref(&self) -> &[EffectPlan] {
+        &self.0
+    }
+}
+
+impl Written for Effects {
+    const EXPECTED: &'static str =
+        "a table like { line = \"charged {record}\" }, or a list of them";
+
+    fn from_table<'de, A: MapAccess<'de>>(map: A) -> Result<Self, A::Error> {
+        Ok(Effects(vec![EffectPlan::deserialize(MapAccessDeserializer::new(map))?]))
+    }
+
+    fn from_list<'de, A: SeqAccess<'de>>(list: A) -> Result<Self, A::Error> {
+        Vec::deserialize(SeqAccessDeserializer::new(list)).map(Effects)
+    }
+}
+
+written!(Effects, {
+    let one = schemars::schema_for!(Keys).get("properties").cloned();
+    let one = schemars::json_schema!({ "properties": one, "additionalProperties": false });
+    schemars::json_schema!({ "type": ["object", "array"], "items": one, "allOf": [one] })
+});
+
+impl Serialize for Effects {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match &self.0[..] {
+            [one] => one.serialize(serializer),
+            all => all.serialize(serializer),
+        }
+    }
+}
+
+/// One effect of a group.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(try_from = "Keys", into = "Keys")]
+pub struct EffectPlan {
+    /// Where the effect can be observed.
+    pub visible: Visible,
+    /// The name of the field that holds the record's id.
+    pub id: Option<String>,
+    /// True if it completes a record in place of the required effects.
+    pub is_alternative: bool,
+}
+
+/// Where an effect can be observed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Visible {
+    /// In a printed line that matches this pattern.
+    Line(String),
+    /// In a record of this topic.
+    Topic(String),
+    /// In a call of a service: `POST http://payments/charges`.
+    Call(String),
+}
+
+/// An effect as a file has it.
+#[derive(Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+struct Keys {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    line: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    topic: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    call: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    id: Option<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    alternative: bool,
+}
+
+impl TryFrom<Keys> for EffectPlan {
+    type Error = &'static str;
+
+    fn try_from(keys: Keys) -> Result<Self, Self::Error> {
+        let visible = match (keys.line, keys.topic, keys.call) {
+            (Some(line), None, None) => Visible::Line(line),
+            (None, Some(topic), None) => Visible::Topic(topic),
+            (None, None, Some(call)) => Visible::Call(call),
+            _ => {
+                return Err(
+                    "an effect has exactly one of `line`, `topic` and `call`; several effects are a list of tables",
+                );
+            }
+        };
+        Ok(EffectPlan { visible, id: keys.id, is_alternative: keys.alternative })
+    }
+}
+
+impl From<EffectPlan> for Keys {
+    fn from(effect: EffectPlan) -> Keys {
+        let keys = Keys { id: effect.id, alternative: effect.is_alternative, ..Keys::default() };
+        match effect.visible {
+            Visible::Line(line) => Keys { line: Some(line), ..keys },
+            Visible::Topic(topic) => Keys { topic: Some(topic), ..keys },
+            Visible::Call(call) => Keys { call: Some(call), ..keys },
+        }
+    }
+}
+
+impl fmt::Display for Visible {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Visible::Line(line) => write!(f, "line \"{line}\""),
+            Visible::Topic(topic) => write!(f, "topic \"{topic}\""),
+            Visible::Call(call) => write!(f, "call \"{call}\""),
+        }
+    }
+}
+
+impl Visible {
+    /// Returns why it cannot show an effect; `None` if it can.
+    pub fn problem(&self) -> Option<String> {
+        match self {
+            Visible::Line(line) => {
+                let names = ["{record}", "{records}", "{key}", "{value}", "{offset}"];
+                (!names.iter().any(|name| line.contains(name))).then(|| {
+                    format!("`{line}` names no record: write {{record}} or {{key}} into it")
+                })
+            }
+            Visible::Topic(_) => None,
+            Visible::Call(call) => ServiceCall::from_str(call).err(),
+        }
+    }
+}
+
+/// A call of a service: `POST http://payments:8080/charges`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[allow(missing_docs)]
+pub struct ServiceCall {
+    pub method: String,
+    /// The name of the service.
+    pub service: String,
+    /// The pattern of the path.
+    pub path: String,
+}
+
+impl FromStr for ServiceCall {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let parts = text.split_once(' ').and_then(|(method, address)| {
+            let rest = address.strip_prefix("http://")?;
+            let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
+            let service = host.split(':').next().filter(|name| !name.is_empty())?;
+            Some((method, service, path))
+        });
+        let (method, service, path) = parts
+            .ok_or_else(|| format!("`{text}` is no call like POST http://payments/charges"))?;
+        Ok(ServiceCall {
+            method: method.to_owned(),
+            service: service.to_owned(),
+            path: format!("/{path}"),
+        })
+    }
+}
