@@ -1,183 +1,264 @@
 //! A producer as its requests show it: records on their way, their acknowledgements and retries.
 
-use bytes::Bytes;
+use std::sync::Arc;
+
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse};
 use retrial_history::{
-    ClientEvent, EventKind, Failure, Outcome, ProducerSetup, ProgramEvent, RecordId,
+    ClientEvent, EventKind, Failure, Outcome, ProducerSetup, ProgramEvent, RecordId, Uncertainty,
 };
 use retrial_protocol::ResponseError;
-use retrial_protocol::batch::{Batch, Batches};
+use retrial_protocol::batch::{Batch, Batches, Record};
 use retrial_types::{Offset, TopicPartition};
 
-use crate::Wire;
 use crate::identity::{Stored, Transmission};
-use crate::wire::{About, failure};
+use crate::sends::{Numbered, Outgoing, Relation, Scope};
+use crate::wire::{About, Origin, Wire, failure};
 
-#[derive(Default)]
-pub(crate) struct Producing {
-    /// Batches whose outcome the program does not know yet.
-    open: Vec<Sending>,
-    /// The values of the records that were sent last.
-    pub values: Vec<(RecordId, Bytes)>,
-}
-
-/// A batch on its way.
-#[derive(Clone, Debug)]
+/// A batch in a request that waits for its response.
 pub(crate) struct Sending {
     partition: TopicPartition,
-    checksum: u32,
-    base_sequence: i32,
-    records: Vec<Transmission>,
-    /// How often it was sent.
-    attempt: u32,
-    /// Why the last attempt failed.
-    failed: Option<Failure>,
+    records: Vec<InFlight>,
 }
 
-impl Sending {
-    fn is_same(&self, other: &Sending) -> bool {
-        self.checksum == other.checksum && self.partition == other.partition
-    }
-
-    /// Returns the ends of its records, whose offsets begin at `base`.
-    fn ended(&self, outcome: Outcome, base: Option<Offset>) -> impl Iterator<Item = EventKind> {
-        (0..).zip(self.records.clone()).map(move |(index, Transmission { id: record, .. })| {
-            let partition = Some(self.partition.clone());
-            let offset = base.map_or(Offset(-1), |base| base + index);
-            ProgramEvent::SendEnded { record, outcome: outcome.clone(), partition, offset }.into()
-        })
-    }
-}
-
-impl Producing {
-    /// Notes that these batches have no answer, because their connection is gone. The client may send them again.
-    pub(crate) fn broke_off(&mut self, sendings: &[Sending]) {
-        for open in &mut self.open {
-            if sendings.iter().any(|sending| sending.is_same(open)) {
-                open.failed = Some("NetworkException".into());
-            }
-        }
-    }
-
-    /// Returns the sends whose outcome the program never learnt.
-    pub(crate) fn ended(&mut self) -> Vec<EventKind> {
-        let mut events = Vec::new();
-        for sending in std::mem::take(&mut self.open) {
-            let error = sending.failed.clone().unwrap_or_else(|| "TimeoutException".into());
-            events.extend(sending.ended(Outcome::Unknown { error }, None));
-        }
-        events
-    }
+struct InFlight {
+    /// The index of its send, and which transmission of the send it is.
+    send: usize,
+    count: u32,
+    scope: Scope,
+    transmission: Transmission,
 }
 
 impl Wire {
-    pub(crate) fn produce(&mut self, request: &ProduceRequest) -> Option<About> {
-        if request.transactional_id.is_some() {
-            self.begin_transaction();
-        }
+    pub(crate) fn produce(&mut self, origin: &Origin, request: &ProduceRequest) -> Option<About> {
         let mut sendings = Vec::new();
         for topic in &request.topic_data {
             for data in &topic.partition_data {
                 let partition = self.topics.partition(&topic.name, topic.topic_id, data.index);
                 let (Some(partition), Some(records)) = (partition, &data.records) else { continue };
                 for batch in Batches::new(records.clone()).flatten() {
-                    let values = self.producing.values.len();
-                    sendings.extend(self.send(&partition, &batch));
-                    let acks = if request.acks == -1 { "all" } else { &request.acks.to_string() };
-                    let setup = ProducerSetup {
-                        tombstones: self.producing.values.len() == values,
-                        topic: partition.topic.0.clone(),
-                        idempotent: batch.header.has_producer_id(),
-                        acks: acks.into(),
-                    };
-                    self.written.note_producer(&self.machine, setup);
+                    sendings.extend(self.send_batch(origin, request, &partition, &batch));
                 }
             }
         }
         if request.acks != 0 {
             return Some(About::Produce(sendings));
         }
-        // Nobody answers, and the client counts them as sent.
-        for sending in sendings {
-            self.events.extend(sending.ended(Outcome::Ok, None));
-            self.producing.open.retain(|open| !open.is_same(&sending));
+        // There is no response, and the client counts them as sent.
+        for sending in &sendings {
+            self.acknowledge(sending, None);
         }
         None
     }
 
-    /// Notes a batch that is sent, perhaps not for the first time.
-    fn send(&mut self, partition: &TopicPartition, batch: &Batch) -> Option<Sending> {
-        let checksum = batch.header.crc;
-        let mut open = self.producing.open.iter_mut();
-        let known = open.find(|it| it.checksum == checksum && it.partition == *partition);
-        if let Some(known) = known {
-            known.attempt += 1;
-            let Sending { base_sequence, attempt, .. } = *known;
-            let error = known.failed.take().unwrap_or_else(|| "TimeoutException".into());
-            let partition = partition.clone();
-            let retry = ClientEvent::BatchRetried { partition, base_sequence, attempt, error };
-            self.events.push(retry.into());
-            known.records.iter().for_each(|it| self.written.sent(&known.partition, it.clone()));
-            return Some(known.clone());
-        }
-        let mut records = Vec::new();
-        for record in batch.records().ok()?.flatten() {
-            let id = self.written.next(&self.machine);
-            let content = Stored::from(&record).content();
-            let key = record.key.as_deref().and_then(|key| str::from_utf8(key).ok());
-            let topic = partition.topic.0.clone();
-            let sent = ProgramEvent::Sent { record: id.clone(), topic, key: key.map(Into::into) };
-            self.events.push(sent.into());
-            self.producing.values.extend(record.value.map(|value| (id.clone(), value)));
-            let sent = Transmission { id, content, timestamp: record.timestamp };
-            self.written.sent(partition, sent.clone());
-            records.push(sent);
-        }
-        let sending = Sending {
-            partition: partition.clone(),
-            checksum,
-            base_sequence: batch.header.base_sequence.0,
-            records,
-            attempt: 1,
-            failed: None,
+    fn send_batch(
+        &mut self,
+        origin: &Origin,
+        request: &ProduceRequest,
+        partition: &TopicPartition,
+        batch: &Batch,
+    ) -> Option<Sending> {
+        let header = &batch.header;
+        let session =
+            header.has_producer_id().then_some((header.producer_id.0, header.producer_epoch.0));
+        let producer = match request.transactional_id.as_ref().filter(|id| !id.is_empty()) {
+            Some(id) => self.transactional_producer(origin, id),
+            None => self.producer(origin, session.map(|(id, _)| id), request.acks),
         };
-        self.producing.open.push(sending.clone());
-        Some(sending)
+        let mut records = Vec::new();
+        let mut retried = None;
+        let mut tombstones = true;
+        for record in batch.records().ok()?.flatten() {
+            tombstones &= record.value.is_none();
+            let outgoing = Outgoing {
+                producer,
+                partition: partition.clone(),
+                content: Stored::from(&record).content(),
+                timestamp: record.timestamp,
+                numbered: session.map(|session| Numbered { session, sequence: record.sequence.0 }),
+                keeps_batches: origin.keeps_batches,
+            };
+            let send = match self.sends.numbered(&outgoing) {
+                Some(send) => send,
+                None => self.send_of(origin, &outgoing, &record),
+            };
+            let attempt = &self.sends.all[send];
+            let count = attempt.transmissions + 1;
+            if count > 1 && retried.is_none() {
+                let retry = ClientEvent::BatchRetried {
+                    partition: partition.clone(),
+                    base_sequence: header.base_sequence.0,
+                    attempt: count,
+                    error: last_error(attempt.failed.as_ref()),
+                };
+                retried = Some((Arc::clone(&attempt.id.producer), retry.into()));
+            }
+            let Outgoing { content, timestamp, .. } = outgoing;
+            let transmission = Transmission { id: attempt.id.clone(), content, timestamp };
+            self.written.sent(partition, transmission.clone());
+            self.sends.transmitted(send, outgoing, self.now());
+            records.push(InFlight {
+                send,
+                count,
+                scope: self.scope(origin, producer),
+                transmission,
+            });
+        }
+        self.events.extend(retried);
+        let acks = if request.acks == -1 { "all" } else { &request.acks.to_string() };
+        let setup = ProducerSetup {
+            tombstones,
+            topic: partition.topic.0.clone(),
+            idempotent: session.is_some(),
+            acks: acks.into(),
+        };
+        self.written.note_producer(&self.producers[producer].node, setup);
+        Some(Sending { partition: partition.clone(), records })
     }
 
-    pub(crate) fn produced(&mut self, sendings: Vec<Sending>, response: &ProduceResponse) {
+    fn scope(&self, origin: &Origin, producer: usize) -> Scope {
+        let transaction = self.producers[producer].transaction;
+        transaction.map_or_else(|| Scope::Client(Arc::clone(&origin.client)), Scope::Transaction)
+    }
+
+    /// Returns the send of a record that its sequence number does not identify, and records it if it is new.
+    fn send_of(&mut self, origin: &Origin, outgoing: &Outgoing, record: &Record) -> usize {
+        if self.producers[outgoing.producer].is_transactional() {
+            self.begin_transaction(outgoing.producer);
+        }
+        let scope = self.scope(origin, outgoing.producer);
+        let now = self.now();
+        let (relation, is_guess) = self.sends.compare(&scope, outgoing, now);
+        let topic = &outgoing.partition.topic.0;
+        let node = Arc::clone(&self.producers[outgoing.producer].node);
+        if is_guess && self.ambiguous.insert((Arc::clone(&node), Arc::clone(topic))) {
+            let reason = format!(
+                "{node} sent equal records to {topic} around a failed or slow request, so a retry \
+                 cannot be told from a new record. Put a unique id into each record's value or headers"
+            );
+            let about = Uncertainty::Sends;
+            self.tell(&node, ProgramEvent::Uncertain { about, reason: reason.into() });
+        }
+        let id = match relation {
+            Relation::Retry(send) => return send,
+            Relation::Resend(send) => {
+                // A request that is still in flight may yet be acknowledged.
+                if self.sends.all[send].failed.is_some() {
+                    self.give_up(send);
+                }
+                let earlier = &self.sends.all[send].id;
+                RecordId { attempt: earlier.attempt + 1, ..earlier.clone() }
+            }
+            Relation::New => self.written.next(&node),
+        };
+        let key = record.key.as_deref().and_then(|key| str::from_utf8(key).ok()).map(Into::into);
+        let sent = ProgramEvent::Sent { record: id.clone(), topic: Arc::clone(topic), key };
+        self.tell(&id.producer, sent);
+        self.values.extend(record.value.clone().map(|value| (id.clone(), value)));
+        self.sends.add(id, scope, outgoing.clone(), now)
+    }
+
+    pub(crate) fn produced(&mut self, sendings: &[Sending], response: &ProduceResponse) {
         for topic in &response.responses {
-            for answer in &topic.partition_responses {
-                let partition = self.topics.partition(&topic.name, topic.topic_id, answer.index);
-                for sending in &sendings {
+            for result in &topic.partition_responses {
+                let partition = self.topics.partition(&topic.name, topic.topic_id, result.index);
+                for sending in sendings {
                     if Some(&sending.partition) == partition.as_ref() {
-                        self.answered(sending, answer);
+                        self.answered(sending, result);
                     }
                 }
             }
         }
     }
 
-    fn answered(&mut self, sending: &Sending, answer: &PartitionProduceResponse) {
-        let open = self.producing.open.iter().position(|open| open.is_same(sending));
-        let Some(open) = open else { return };
-        let code = ResponseError::try_from_code(answer.error_code);
-        if code.is_some_and(|code| code.is_retriable()) {
-            // The client decides whether it tries again.
-            self.producing.open[open].failed = failure(answer.error_code);
+    fn answered(&mut self, sending: &Sending, result: &PartitionProduceResponse) {
+        use ResponseError::{
+            DuplicateSequenceNumber, InvalidProducerEpoch, MessageTooLarge,
+            OutOfOrderSequenceNumber, UnknownProducerId,
+        };
+        let code = ResponseError::try_from_code(result.error_code);
+        let Some((code, error)) = code.zip(failure(result.error_code)) else {
+            return self.acknowledge(sending, Some(Offset(result.base_offset)));
+        };
+        let may_retry = match code {
+            DuplicateSequenceNumber => return self.acknowledge(sending, None),
+            // Clients retry these with a new epoch, or in smaller batches.
+            OutOfOrderSequenceNumber | UnknownProducerId | InvalidProducerEpoch => true,
+            MessageTooLarge => sending.records.len() > 1,
+            code => code.is_retriable(),
+        };
+        self.fail(sending, &error);
+        if may_retry {
             return;
         }
-        self.producing.open.remove(open);
-        match failure(answer.error_code) {
-            Some(error) => self.events.extend(sending.ended(Outcome::Failed { error }, None)),
-            None => {
-                let base = Offset(answer.base_offset);
-                for (index, sent) in (0..).zip(&sending.records) {
-                    self.written.acknowledged(&sending.partition, sent, base + index);
-                }
-                self.events.extend(sending.ended(Outcome::Ok, Some(base)));
+        for InFlight { send, .. } in &sending.records {
+            if self.sends.all[*send].transmissions > 1 {
+                // An earlier transmission may be in the log.
+                self.give_up(*send);
+            } else if self.sends.give_up(*send) {
+                self.send_ended(*send, Outcome::Failed { error: error.clone() }, Offset(-1));
             }
         }
     }
+
+    /// Notes that a batch was rejected or has lost its connection, except for the records that were sent again since.
+    pub(crate) fn fail(&mut self, sending: &Sending, error: &Failure) {
+        for InFlight { send, count, .. } in &sending.records {
+            if self.sends.all[*send].transmissions == *count {
+                self.sends.failed(*send, error.clone(), self.now());
+            }
+        }
+    }
+
+    fn acknowledge(&mut self, sending: &Sending, base: Option<Offset>) {
+        let now = self.now();
+        for (index, InFlight { send, scope, transmission, .. }) in (0..).zip(&sending.records) {
+            let offset = base.filter(|base| base.0 >= 0).map(|base| base + index);
+            if let Some(offset) = offset {
+                self.written.acknowledged(&sending.partition, transmission, offset);
+            }
+            if !self.sends.acknowledged(*send, scope, now) {
+                continue;
+            }
+            self.sends.all[*send].last.partition = sending.partition.clone();
+            for passed in self.sends.passed_by(*send, now) {
+                self.give_up(passed);
+            }
+            self.send_ended(*send, Outcome::Ok, offset.unwrap_or(Offset(-1)));
+        }
+    }
+
+    /// Ends the open sends of one producer, or of all.
+    pub(crate) fn give_up_all(&mut self, producer: Option<usize>) {
+        let open = self.sends.open();
+        let open = open.filter(|(_, it)| producer.is_none_or(|only| it.last.producer == only));
+        for send in open.map(|(send, _)| send).collect::<Vec<_>>() {
+            self.give_up(send);
+        }
+    }
+
+    /// Ends a send whose outcome the program never learnt.
+    fn give_up(&mut self, send: usize) {
+        if self.sends.give_up(send) {
+            let error = last_error(self.sends.all[send].failed.as_ref());
+            self.send_ended(send, Outcome::Unknown { error }, Offset(-1));
+        }
+    }
+
+    fn send_ended(&mut self, send: usize, outcome: Outcome, offset: Offset) {
+        let attempt = &self.sends.all[send];
+        let Outgoing { partition, numbered, keeps_batches, .. } = &attempt.last;
+        // Such a client holds no place in the partition's sequence for a record that it may still try again.
+        let has_no_place =
+            matches!(outcome, Outcome::Unknown { .. }) && numbered.is_some() && !keeps_batches;
+        let partition = (!has_no_place).then(|| partition.clone());
+        let ended =
+            ProgramEvent::SendEnded { record: attempt.id.clone(), outcome, partition, offset };
+        self.events.push((Arc::clone(&attempt.id.producer), EventKind::from(ended)));
+    }
+}
+
+/// Returns why a client did not wait for a request any longer.
+fn last_error(failed: Option<&Failure>) -> Failure {
+    failed.cloned().unwrap_or_else(|| "TimeoutException".into())
 }

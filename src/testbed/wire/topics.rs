@@ -1,7 +1,7 @@
 //! Topics' names by their ids, which newer requests carry instead.
 
 use kafka_protocol::messages::{MetadataResponse, TopicName};
-use retrial_types::TopicPartition;
+use retrial_types::{SortedSet, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 use uuid::Uuid;
 
@@ -26,5 +26,14 @@ impl Topics {
     ) -> Option<TopicPartition> {
         let name = if name.is_empty() { self.0.get(&id)?.as_str() } else { name.as_str() };
         Some(TopicPartition::new(name, partition))
+    }
+
+    /// Returns the partitions of the topics whose names are known.
+    pub(crate) fn named<'a>(
+        &self,
+        topics: impl Iterator<Item = (Uuid, &'a Vec<i32>)>,
+    ) -> SortedSet<TopicPartition> {
+        let all = topics.flat_map(|(id, numbers)| numbers.iter().map(move |number| (id, *number)));
+        all.filter_map(|(id, number)| self.partition(&TopicName::default(), id, number)).collect()
     }
 }

@@ -6,43 +6,62 @@ use kafka_protocol::messages::{
     EndTxnRequest, EndTxnResponse, InitProducerIdRequest, InitProducerIdResponse,
     TxnOffsetCommitRequest, TxnOffsetCommitResponse,
 };
-use retrial_history::{OffsetReach, Outcome, ProgramEvent, TransactionResult};
+use retrial_history::{EventKind, OffsetReach, Outcome, ProgramEvent, TransactionResult};
 use retrial_types::{Offset, TopicPartition};
 
-use crate::wire::{failure, outcome};
-use crate::{Wire, consuming::Commit};
-
-/// A request to end a transaction.
-pub(crate) struct Ending {
-    result: TransactionResult,
-}
+use crate::cursor::Cursor;
+use crate::wire::{About, Origin, Wire, outcome};
 
 impl Wire {
     /// Notes a request that belongs to a transaction. The calls of a transaction are known by its first request.
-    pub(crate) fn begin_transaction(&mut self) {
-        if !std::mem::replace(&mut self.in_transaction, true) {
-            self.events.push(ProgramEvent::TransactionBegun.into());
+    pub(crate) fn begin_transaction(&mut self, producer: usize) {
+        if self.producers[producer].transaction.is_none() {
+            self.transactions += 1;
+            self.producers[producer].transaction = Some(self.transactions);
+            self.tell_of_producer(producer, ProgramEvent::TransactionBegun);
         }
     }
 
-    pub(crate) fn producer_id(&mut self, request: &InitProducerIdRequest) -> Option<Arc<str>> {
-        request.transactional_id.as_ref().map(|id| id.as_str().into())
+    /// Returns the index of the producer with this transactional id, whose transaction is open from now on.
+    pub(crate) fn in_transaction(&mut self, origin: &Origin, id: &str) -> usize {
+        let producer = self.transactional_producer(origin, id);
+        self.begin_transaction(producer);
+        producer
     }
 
+    pub(crate) fn producer_id(
+        &mut self,
+        origin: &Origin,
+        request: &InitProducerIdRequest,
+    ) -> Option<About> {
+        let id = request.transactional_id.as_ref().filter(|id| !id.is_empty())?;
+        self.written.note_transactions();
+        let producer = self.transactional_producer(origin, id);
+        Some(About::ProducerId(producer, id.as_str().into()))
+    }
+
+    /// A new epoch aborts the producer's open transaction.
     pub(crate) fn got_producer_id(
         &mut self,
-        id: Option<Arc<str>>,
+        producer: usize,
+        transactional_id: Arc<str>,
         response: &InitProducerIdResponse,
     ) {
-        let Some(transactional_id) = id else { return };
-        self.written.note_transactions();
         let outcome = outcome(response.error_code);
-        self.events
-            .push(ProgramEvent::TransactionsInitialised { transactional_id, outcome }.into());
+        if outcome == Outcome::Ok && self.producers[producer].transaction.take().is_some() {
+            self.give_up_all(Some(producer));
+            self.undo_work();
+        }
+        let event = ProgramEvent::TransactionsInitialised { transactional_id, outcome };
+        self.tell_of_producer(producer, event);
     }
 
-    pub(crate) fn transaction_offsets(&mut self, request: &TxnOffsetCommitRequest) -> Commit {
-        self.begin_transaction();
+    pub(crate) fn transaction_offsets(
+        &mut self,
+        origin: &Origin,
+        request: &TxnOffsetCommitRequest,
+    ) -> About {
+        let producer = self.in_transaction(origin, &request.transactional_id);
         let mut offsets = Vec::new();
         for topic in &request.topics {
             for one in &topic.partitions {
@@ -50,30 +69,54 @@ impl Wire {
                 offsets.push(OffsetReach { partition, offset: Offset(one.committed_offset) });
             }
         }
-        Commit { offsets }
+        About::TransactionOffsets(producer, offsets)
     }
 
     pub(crate) fn transaction_offsets_sent(
         &mut self,
-        commit: Commit,
+        producer: usize,
+        offsets: Vec<OffsetReach>,
         response: &TxnOffsetCommitResponse,
     ) {
-        let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-        let error = partitions.find_map(|partition| failure(partition.error_code));
-        let outcome = error.map_or(Outcome::Ok, |error| Outcome::Failed { error });
-        self.events.push(commit.sent(outcome));
+        let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+        let code = partitions.map(|partition| partition.error_code).find(|code| *code != 0);
+        let outcome = outcome(code.unwrap_or(0));
+        self.tell_of_producer(producer, ProgramEvent::OffsetsSent { offsets, outcome });
     }
 
-    pub(crate) fn end_transaction(&mut self, request: &EndTxnRequest) -> Ending {
-        let result =
-            if request.committed { TransactionResult::Commit } else { TransactionResult::Abort };
-        self.events.push(ProgramEvent::TransactionEnding { result }.into());
-        Ending { result }
+    pub(crate) fn end_transaction(&mut self, origin: &Origin, request: &EndTxnRequest) -> About {
+        let producer = self.transactional_producer(origin, &request.transactional_id);
+        let result = if request.committed {
+            TransactionResult::Commit
+        } else {
+            self.undo_work();
+            TransactionResult::Abort
+        };
+        self.tell_of_producer(producer, ProgramEvent::TransactionEnding { result });
+        About::TransactionEnd(producer, result)
     }
 
-    pub(crate) fn transaction_ended(&mut self, ending: &Ending, response: &EndTxnResponse) {
+    pub(crate) fn transaction_ended(
+        &mut self,
+        producer: usize,
+        result: TransactionResult,
+        response: &EndTxnResponse,
+    ) {
         let outcome = outcome(response.error_code);
-        self.in_transaction = outcome != Outcome::Ok;
-        self.events.push(ProgramEvent::TransactionEnded { result: ending.result, outcome }.into());
+        if outcome == Outcome::Ok {
+            self.give_up_all(Some(producer));
+            self.producers[producer].transaction = None;
+        }
+        self.tell_of_producer(producer, ProgramEvent::TransactionEnded { result, outcome });
+    }
+
+    /// The work of an aborted transaction is undone, so the consumers of the process have a reason to go back.
+    fn undo_work(&mut self) {
+        let cursors = self.readers.iter_mut().flat_map(|reader| reader.cursors.values_mut());
+        cursors.for_each(Cursor::undo_work);
+    }
+
+    pub(crate) fn tell_of_producer(&mut self, producer: usize, event: impl Into<EventKind>) {
+        self.events.push((Arc::clone(&self.producers[producer].node), event.into()));
     }
 }

@@ -1,61 +1,100 @@
 //! The conversation of one machine's clients with all brokers.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use kafka_protocol::{messages::ApiKey, protocol::HeaderVersion};
-use retrial_history::{Delivery, EventKind, Failure, Outcome, RecordId};
+use kafka_protocol::messages::{
+    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, ApiKey, ApiVersionsRequest,
+    CreateTopicsRequest, HeartbeatRequest, OffsetFetchRequest, SyncGroupRequest,
+};
+use kafka_protocol::protocol::HeaderVersion;
+use retrial_env::Address;
+use retrial_history::{
+    ClientEvent, Delivery, EventKind, Failure, NodeName, OffsetReach, Outcome, ProgramEvent,
+    RecordId, TransactionResult,
+};
 use retrial_protocol::message::{RequestHead, decode_request, decode_response};
 use retrial_protocol::{ResponseError, codecs::Codec, exception::exception_of};
+use retrial_types::SortedSet;
 use rustc_hash::FxHashMap as HashMap;
 
-use crate::consuming::{Commit, Consuming, Fetch, Reset};
-use crate::producing::{Producing, Sending};
-use crate::reconciling::Reconciling;
-use crate::{Mention, Untraced, Written, frames::Frames, topics::Topics, transactions::Ending};
+use crate::consuming::{Fetch, Session};
+use crate::membership::MemberAt;
+use crate::offsets::{Commit, Lookup};
+use crate::{Mention, Untraced, Written, frames::Frames, seen::Seen, topics::Topics};
+use crate::{producers::Producer, producing::Sending, readers::Reader, sends::Sends};
 
-/// Turns the bytes of one machine's connections into events.
+/// Turns the bytes of one process's connections into events, each with the name of its client.
 pub struct Wire {
-    pub(crate) machine: Arc<str>,
+    pub(crate) machine: NodeName,
+    /// Returns the time since the trial began.
+    clock: Box<dyn Fn() -> Duration + Send>,
     connections: BTreeMap<u64, Connection>,
+    pub(crate) sessions: HashMap<u64, Session>,
     pub(crate) topics: Topics,
     pub(crate) written: Arc<Written>,
-    pub(crate) producing: Producing,
-    pub(crate) consuming: Consuming,
-    pub(crate) reconciling: Reconciling,
-    /// True from the first request of a transaction until its end.
-    pub(crate) in_transaction: bool,
+    pub(crate) producers: Vec<Producer>,
+    pub(crate) sends: Sends,
+    /// The producers and topics whose sends are reported as uncertain.
+    pub(crate) ambiguous: SortedSet<(NodeName, Arc<str>)>,
+    /// The number of transactions that have begun.
+    pub(crate) transactions: u64,
+    /// The first one is that of the scenario's group.
+    pub(crate) readers: Vec<Reader>,
+    /// True if the scenario says how the program shows its work.
+    pub(crate) has_effects: bool,
+    /// The records that the process has received.
+    pub(crate) seen: Seen,
+    /// The values of the records that were sent last.
+    pub(crate) values: Vec<(RecordId, Bytes)>,
     /// The events that the bytes in hand have shown so far.
-    pub(crate) events: Vec<EventKind>,
+    pub(crate) events: Vec<(NodeName, EventKind)>,
 }
 
 #[derive(Default)]
 struct Connection {
+    broker: Option<Address>,
+    /// See [`Origin::keeps_batches`].
+    keeps_batches: bool,
     requests: Frames,
     responses: Frames,
-    /// Requests without an answer, by their correlation id.
-    waiting: HashMap<i32, Asked>,
+    /// Requests without a response, by their correlation id.
+    waiting: BTreeMap<i32, Asked>,
+}
+
+/// The sender of a request.
+pub(crate) struct Origin {
+    pub connection: u64,
+    /// Its `client.id`, which several clients of a process may share.
+    pub client: Arc<str>,
+    /// True if its library is known to retry a batch as it is.
+    pub keeps_batches: bool,
 }
 
 struct Asked {
+    origin: Origin,
     version: i16,
     about: About,
 }
 
-/// The subject of a request, as far as its answer does not name it again.
+/// The subject of a request, as far as its response does not name it again. A `usize` is the index of a producer, an `i32`
+/// a generation.
 pub(crate) enum About {
     Metadata,
+    CreateTopics(CreateTopicsRequest),
     Produce(Vec<Sending>),
     Fetch(Fetch),
-    Sync(i32),
-    Heartbeat,
-    ConsumerHeartbeat,
+    Join(MemberAt),
+    Sync(MemberAt, i32),
+    Heartbeat(MemberAt, i32),
+    ConsumerHeartbeat(MemberAt),
     Commit(Commit),
-    Committed,
-    Offsets(Vec<Reset>),
-    ProducerId(Option<Arc<str>>),
-    TransactionOffsets(Commit),
-    TransactionEnd(Ending),
+    Committed(OffsetFetchRequest),
+    Offsets(Vec<Lookup>),
+    EpochEnds,
+    ProducerId(usize, Arc<str>),
+    TransactionOffsets(usize, Vec<OffsetReach>),
+    TransactionEnd(usize, TransactionResult),
 }
 
 /// Reads an answer, and returns nothing for one that cannot be read: the client will say so itself.
@@ -72,166 +111,237 @@ impl Answer {
 }
 
 impl Wire {
-    /// Makes the wire of a machine, whose name its records get. `written` has the records of all machines.
-    pub fn new(machine: Arc<str>, written: Arc<Written>) -> Self {
+    /// Makes the wire of a machine's process. `written` has the records of all machines, and `clock` returns the time.
+    pub fn new(
+        machine: NodeName,
+        written: Arc<Written>,
+        clock: impl Fn() -> Duration + Send + 'static,
+    ) -> Self {
         written.note_program();
         Wire {
+            readers: vec![Reader::new(Arc::clone(&machine), None)],
+            machine,
+            clock: Box::new(clock),
             connections: BTreeMap::new(),
+            sessions: HashMap::default(),
             topics: Topics::default(),
             written,
-            machine,
-            producing: Producing::default(),
-            consuming: Consuming::default(),
-            reconciling: Reconciling::default(),
-            in_transaction: false,
+            producers: Vec::new(),
+            sends: Sends::default(),
+            ambiguous: SortedSet::new(),
+            transactions: 0,
+            has_effects: false,
+            seen: Seen::default(),
+            values: Vec::new(),
             events: Vec::new(),
         }
     }
 
-    /// Lets the wire report an error if the first group that the program joins is not this one.
-    pub fn expect_group(&mut self, group: Option<Arc<str>>) {
-        self.consuming.named_group = group;
+    /// Names the group that the scenario gives the program. `has_effects` is true if [`Wire::processed`] will be called.
+    pub fn expect_group(&mut self, group: Option<Arc<str>>, has_effects: bool) {
+        self.readers[0].group = group;
+        self.has_effects = has_effects;
+    }
+
+    /// Notes where a new connection leads.
+    pub fn connected(&mut self, connection: u64, to: &Address) {
+        self.connections.entry(connection).or_default().broker = Some(to.clone());
     }
 
     /// Takes bytes that the program sent, and returns what it thereby did.
-    pub fn sent(&mut self, connection: u64, bytes: &[u8]) -> Vec<EventKind> {
-        self.producing.values.clear();
+    pub fn sent(&mut self, connection: u64, bytes: &[u8]) -> Vec<(NodeName, EventKind)> {
+        self.values.clear();
         self.connections.entry(connection).or_default().requests.add(bytes);
         while let Some(frame) =
             self.connections.get_mut(&connection).and_then(|it| it.requests.take())
         {
             self.request(connection, frame);
+            self.collect();
         }
         std::mem::take(&mut self.events)
     }
 
     /// Takes bytes that the program received, and returns what it thereby learnt.
-    pub fn received(&mut self, connection: u64, bytes: &[u8]) -> Vec<EventKind> {
+    pub fn received(&mut self, connection: u64, bytes: &[u8]) -> Vec<(NodeName, EventKind)> {
         self.connections.entry(connection).or_default().responses.add(bytes);
         while let Some(frame) =
             self.connections.get_mut(&connection).and_then(|it| it.responses.take())
         {
             self.response(connection, frame);
+            self.collect();
         }
         std::mem::take(&mut self.events)
     }
 
     /// Notes that a connection is closed or broken. Its unanswered requests have an unknown outcome.
-    pub fn closed(&mut self, connection: u64) -> Vec<EventKind> {
-        let mut events = Vec::new();
-        let Some(connection) = self.connections.remove(&connection) else { return events };
-        let mut waiting: Vec<(i32, Asked)> = connection.waiting.into_iter().collect();
-        waiting.sort_by_key(|(correlation, _)| *correlation);
-        for (_, asked) in waiting {
-            let unknown = Outcome::Unknown { error: "DisconnectException".into() };
+    pub fn closed(&mut self, connection: u64) -> Vec<(NodeName, EventKind)> {
+        let Some(closed) = self.connections.remove(&connection) else { return Vec::new() };
+        self.sessions.remove(&connection);
+        self.producers.iter_mut().for_each(|producer| producer.disconnected(connection));
+        for reader in &mut self.readers {
+            reader.group_connections.remove(&connection);
+            reader.fetch_connections.remove(&connection);
+        }
+        for asked in closed.waiting.into_values() {
+            let outcome = Outcome::Unknown { error: "DisconnectException".into() };
             match asked.about {
-                About::Produce(sendings) => self.producing.broke_off(&sendings),
-                About::Commit(commit) => events.push(commit.ended(unknown)),
-                About::TransactionOffsets(commit) => events.push(commit.sent(unknown)),
+                About::Produce(sendings) => {
+                    sendings.iter().for_each(|it| self.fail(it, &"NetworkException".into()));
+                }
+                About::Commit(commit) => self.commit_ended(commit, outcome),
+                About::TransactionOffsets(producer, offsets) => {
+                    self.tell_of_producer(producer, ProgramEvent::OffsetsSent { offsets, outcome });
+                }
                 _ => {}
             }
         }
-        events
+        self.collect();
+        std::mem::take(&mut self.events)
     }
 
     /// Returns the received record that the program names, with which it has now worked.
     pub fn worked_on(&mut self, mention: Mention<'_>) -> Result<Delivery, Untraced> {
-        self.consuming.seen.find(mention)
+        self.seen.find(mention)
     }
 
     /// Returns the value of a record that the program has just sent, as text.
     pub fn value_of(&self, sent: &RecordId) -> Option<String> {
-        let (_, value) = self.producing.values.iter().find(|(record, _)| record == sent)?;
+        let (_, value) = self.values.iter().find(|(record, _)| record == sent)?;
         Some(String::from_utf8_lossy(value).into_owned())
     }
 
     /// Notes that the program has ended in good order, and returns what it leaves unfinished.
-    pub fn ended(&mut self) -> Vec<EventKind> {
-        self.producing.ended()
+    pub fn ended(&mut self) -> Vec<(NodeName, EventKind)> {
+        self.give_up_all(None);
+        std::mem::take(&mut self.events)
     }
 
-    fn request(&mut self, connection: u64, mut frame: Bytes) {
-        let Ok(head) = RequestHead::take(&mut frame) else { return };
-        let Ok(key) = ApiKey::try_from(head.api_key) else { return };
-        let Some(about) = self.about(connection, key, frame, head.version) else { return };
-        if let Some(connection) = self.connections.get_mut(&connection) {
-            let asked = Asked { version: head.version, about };
-            connection.waiting.insert(head.correlation_id, asked);
+    pub(crate) fn now(&self) -> Duration {
+        (self.clock)()
+    }
+
+    pub(crate) fn broker_of(&self, connection: u64) -> Option<&Address> {
+        self.connections.get(&connection)?.broker.as_ref()
+    }
+
+    pub(crate) fn tell(&mut self, node: &NodeName, event: impl Into<EventKind>) {
+        self.events.push((Arc::clone(node), event.into()));
+    }
+
+    /// Takes the events of all readers.
+    fn collect(&mut self) {
+        for reader in 0..self.readers.len() {
+            for event in std::mem::take(&mut self.readers[reader].events) {
+                if let Some(ClientEvent::Joined { .. } | ClientEvent::PositionSet { .. }) =
+                    event.client()
+                {
+                    self.note_group(reader);
+                }
+                self.events.push((Arc::clone(&self.readers[reader].node), event));
+            }
         }
     }
 
-    /// Reads a request. Returns `None` if its answer tells nothing, or if there will be none.
-    fn about(&mut self, connection: u64, key: ApiKey, body: Bytes, version: i16) -> Option<About> {
+    fn request(&mut self, connection: u64, mut frame: Bytes) -> Option<()> {
+        let head = RequestHead::take(&mut frame).ok()?;
+        let key = ApiKey::try_from(head.api_key).ok()?;
+        let origin = Origin {
+            connection,
+            client: head.client_id.as_deref().unwrap_or_default().into(),
+            keeps_batches: self.connections.get(&connection)?.keeps_batches,
+        };
+        let about = self.about(&origin, key, frame, head.version)?;
+        let asked = Asked { origin, version: head.version, about };
+        self.connections.get_mut(&connection)?.waiting.insert(head.correlation_id, asked);
+        Some(())
+    }
+
+    /// Reads a request. Returns `None` if its response shows nothing, or if there will be none.
+    fn about(&mut self, origin: &Origin, key: ApiKey, body: Bytes, version: i16) -> Option<About> {
         match key {
-            ApiKey::Metadata => Some(About::Metadata),
-            ApiKey::Produce => self.produce(&read(body, version)?),
-            ApiKey::Fetch => Some(About::Fetch(self.fetch(connection, &read(body, version)?))),
-            ApiKey::JoinGroup => {
-                self.join(&read(body, version)?);
+            ApiKey::ApiVersions => {
+                // Sarama encodes its records again for a retry. So does kafkajs, which does not give its name.
+                let name = read::<ApiVersionsRequest>(body, version)?.client_software_name;
+                let connection = self.connections.get_mut(&origin.connection)?;
+                connection.keeps_batches |= !name.is_empty() && !name.contains("sarama");
                 None
             }
+            ApiKey::Metadata => Some(About::Metadata),
+            ApiKey::CreateTopics => Some(About::CreateTopics(read(body, version)?)),
+            ApiKey::Produce => self.produce(origin, &read(body, version)?),
+            ApiKey::Fetch => Some(About::Fetch(self.fetch(origin, &read(body, version)?))),
+            ApiKey::JoinGroup => self.join(origin, &read(body, version)?),
             ApiKey::SyncGroup => {
-                let request: kafka_protocol::messages::SyncGroupRequest = read(body, version)?;
-                Some(About::Sync(request.generation_id))
+                let request: SyncGroupRequest = read(body, version)?;
+                let member = self.member(&request.group_id, &request.member_id)?;
+                Some(About::Sync(member, request.generation_id))
             }
-            ApiKey::Heartbeat => Some(About::Heartbeat),
+            ApiKey::Heartbeat => {
+                let request: HeartbeatRequest = read(body, version)?;
+                let member = self.member(&request.group_id, &request.member_id)?;
+                Some(About::Heartbeat(member, request.generation_id))
+            }
             ApiKey::ConsumerGroupHeartbeat => {
-                self.consumer_heartbeat(&read(body, version)?).then_some(About::ConsumerHeartbeat)
+                self.consumer_heartbeat(origin, &read(body, version)?)
             }
             ApiKey::LeaveGroup => {
                 self.leave(&read(body, version)?);
                 None
             }
-            ApiKey::OffsetCommit => Some(About::Commit(self.commit(&read(body, version)?))),
-            ApiKey::OffsetFetch => Some(About::Committed),
-            ApiKey::ListOffsets => Some(About::Offsets(self.list_offsets(&read(body, version)?))),
-            ApiKey::InitProducerId => {
-                Some(About::ProducerId(self.producer_id(&read(body, version)?)))
+            ApiKey::OffsetCommit => Some(self.commit(origin, &read(body, version)?)),
+            ApiKey::OffsetFetch => Some(About::Committed(read(body, version)?)),
+            ApiKey::ListOffsets => Some(About::Offsets(Wire::list_offsets(&read(body, version)?))),
+            ApiKey::OffsetForLeaderEpoch => Some(About::EpochEnds),
+            ApiKey::InitProducerId => self.producer_id(origin, &read(body, version)?),
+            ApiKey::AddPartitionsToTxn => {
+                let request: AddPartitionsToTxnRequest = read(body, version)?;
+                self.in_transaction(origin, &request.v3_and_below_transactional_id);
+                None
             }
-            ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn => {
-                self.begin_transaction();
+            ApiKey::AddOffsetsToTxn => {
+                let request: AddOffsetsToTxnRequest = read(body, version)?;
+                self.in_transaction(origin, &request.transactional_id);
                 None
             }
             ApiKey::TxnOffsetCommit => {
-                let commit = self.transaction_offsets(&read(body, version)?);
-                Some(About::TransactionOffsets(commit))
+                Some(self.transaction_offsets(origin, &read(body, version)?))
             }
-            ApiKey::EndTxn => {
-                let ending = self.end_transaction(&read(body, version)?);
-                Some(About::TransactionEnd(ending))
-            }
+            ApiKey::EndTxn => Some(self.end_transaction(origin, &read(body, version)?)),
             _ => None,
         }
     }
 
-    fn response(&mut self, connection: u64, frame: Bytes) {
-        let Some(correlation) = frame.first_chunk().map(|id| i32::from_be_bytes(*id)) else {
-            return;
-        };
-        let connection = self.connections.get_mut(&connection);
-        let Some(asked) = connection.and_then(|it| it.waiting.remove(&correlation)) else { return };
+    /// Reads a response. One that cannot be read shows nothing.
+    fn response(&mut self, connection: u64, frame: Bytes) -> Option<()> {
+        let correlation = i32::from_be_bytes(*frame.first_chunk()?);
+        let asked = self.connections.get_mut(&connection)?.waiting.remove(&correlation)?;
         let answer = Answer { frame, correlation, version: asked.version };
-        // An answer that cannot be read tells nothing.
-        let _ = self.learn(asked.about, answer);
-    }
-
-    fn learn(&mut self, about: About, answer: Answer) -> Option<()> {
-        match about {
+        let origin = &asked.origin;
+        match asked.about {
             About::Metadata => {
                 self.topics.learn(&answer.read()?);
-                self.take_given();
+                for reader in &mut self.readers {
+                    (0..reader.members.len()).for_each(|it| reader.take_given(it, &self.topics));
+                }
             }
-            About::Produce(sendings) => self.produced(sendings, &answer.read()?),
-            About::Fetch(fetch) => self.fetched(&fetch, answer.read()?),
-            About::Sync(generation) => self.synced(generation, answer.read()?),
-            About::Heartbeat => self.beat(&answer.read()?),
-            About::ConsumerHeartbeat => self.consumer_beat(answer.read()?),
+            About::CreateTopics(request) => self.written.note_topics(&request, &answer.read()?),
+            About::Produce(sendings) => self.produced(&sendings, &answer.read()?),
+            About::Fetch(fetch) => self.fetched(origin, &fetch, answer.read()?),
+            About::Join(member) => self.joined(member, answer.read()?),
+            About::Sync(member, generation) => self.synced(member, generation, answer.read()?),
+            About::Heartbeat(member, generation) => self.beat(member, generation, &answer.read()?),
+            About::ConsumerHeartbeat(member) => self.consumer_beat(member, answer.read()?),
             About::Commit(commit) => self.committed(commit, &answer.read()?),
-            About::Committed => self.committed_offsets(&answer.read()?),
-            About::Offsets(resets) => self.offsets(&resets, &answer.read()?),
-            About::ProducerId(id) => self.got_producer_id(id, &answer.read()?),
-            About::TransactionOffsets(it) => self.transaction_offsets_sent(it, &answer.read()?),
-            About::TransactionEnd(ending) => self.transaction_ended(&ending, &answer.read()?),
+            About::Committed(request) => self.committed_offsets(origin, &request, &answer.read()?),
+            About::Offsets(lookups) => self.offsets(origin, &lookups, &answer.read()?),
+            About::EpochEnds => self.epoch_ends(origin, &answer.read()?),
+            About::ProducerId(producer, id) => self.got_producer_id(producer, id, &answer.read()?),
+            About::TransactionOffsets(producer, offsets) => {
+                self.transaction_offsets_sent(producer, offsets, &answer.read()?);
+            }
+            About::TransactionEnd(producer, result) => {
+                self.transaction_ended(producer, result, &answer.read()?);
+            }
         }
         Some(())
     }

@@ -4,7 +4,9 @@
 use retrial_env::Lock;
 use std::{sync::Arc, time::Duration};
 
-use retrial_history::{ProducerSetup, RecordId, Setup};
+use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
+use retrial_history::{GroupSetup, ProducerSetup, RecordId, Setup, TopicSetup, TrialEvent};
+use retrial_plan::EffectKind;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -30,6 +32,47 @@ struct Known {
     longest_session: Duration,
     /// The `group.instance.id` of each machine that has one.
     instance_ids: SortedMap<Arc<str>, Arc<str>>,
+    /// The groups that the programs of each of the scenario's groups have used, each with a machine that did.
+    used_groups: SortedMap<Arc<str>, SortedMap<Arc<str>, Arc<str>>>,
+    /// The groups that programs have beside the one that the scenario gives them.
+    further_groups: SortedMap<Arc<str>, FurtherGroup>,
+    /// The topics that programs have created.
+    topics: SortedMap<Arc<str>, CreatedTopic>,
+}
+
+#[derive(Debug, Default)]
+struct FurtherGroup {
+    members: SortedSet<Arc<str>>,
+    topics: SortedSet<Arc<str>>,
+}
+
+#[derive(Debug)]
+struct CreatedTopic {
+    partitions: u32,
+    min_insync_replicas: Option<u32>,
+    compacted: bool,
+}
+
+impl FurtherGroup {
+    /// Describes the group without its members.
+    fn setup(&self) -> GroupSetup {
+        GroupSetup {
+            topics: self.topics.iter().cloned().collect(),
+            members: Vec::new(),
+            effect: EffectKind::None,
+            effects: Vec::new(),
+            program: true,
+            shows_work: false,
+            reader: false,
+            read_committed: false,
+            deleted_by: Vec::new(),
+            reconfigured_by: Vec::new(),
+            instance_ids: std::iter::empty().collect(),
+            matches_once: false,
+            is_eager: false,
+            delivery_limit: None,
+        }
+    }
 }
 
 impl Written {
@@ -54,9 +97,10 @@ impl Written {
         self.0.lock().read_committed.insert(Arc::clone(machine));
     }
 
-    pub(crate) fn note_session(&self, session: Duration) {
+    pub(crate) fn note_member(&self, node: &Arc<str>, session: Duration, instance: Option<&str>) {
         let mut known = self.0.lock();
         known.longest_session = known.longest_session.max(session);
+        known.instance_ids.extend(instance.map(|id| (Arc::clone(node), id.into())));
     }
 
     /// Returns how long a coordinator may not notice the death of a real program: the longest session that one asked for.
@@ -64,8 +108,69 @@ impl Written {
         self.0.lock().longest_session
     }
 
-    pub(crate) fn note_instance(&self, machine: &Arc<str>, id: &str) {
-        self.0.lock().instance_ids.insert(Arc::clone(machine), id.into());
+    pub(crate) fn note_group(&self, machine: &Arc<str>, expected: &Arc<str>, used: &Arc<str>) {
+        let mut known = self.0.lock();
+        let groups = known.used_groups.entry(Arc::clone(expected)).or_default();
+        groups.insert(Arc::clone(used), Arc::clone(machine));
+    }
+
+    /// Returns a set-up error if the programs of a group have used only groups of other names so far.
+    pub fn misnamed_group(&self) -> Option<TrialEvent> {
+        let known = self.0.lock();
+        let mut groups = known.used_groups.iter();
+        let (named, used) = groups.find(|(named, used)| !used.contains_key(*named))?;
+        let (own, machine) = used.iter().next()?;
+        let what = format!(
+            "the program's group.id is {own}, so the scenario has to say [groups.{own}], not [groups.{named}]"
+        );
+        Some(TrialEvent::SetupFailed { client: Arc::clone(machine), what: what.into() })
+    }
+
+    pub(crate) fn note_further<'a>(
+        &self,
+        group: &Arc<str>,
+        member: &Arc<str>,
+        topics: impl Iterator<Item = &'a Arc<str>>,
+    ) {
+        let mut known = self.0.lock();
+        let group = known.further_groups.entry(Arc::clone(group)).or_default();
+        group.members.insert(Arc::clone(member));
+        group.topics.extend(topics.cloned());
+    }
+
+    /// Returns the topics of each group that programs have beside the one that the scenario gives them.
+    pub fn further_groups(&self) -> Vec<(String, Vec<String>)> {
+        let known = self.0.lock();
+        let groups = known.further_groups.iter().map(|(name, group)| {
+            (name.to_string(), group.topics.iter().map(ToString::to_string).collect())
+        });
+        groups.collect()
+    }
+
+    pub(crate) fn note_topics(
+        &self,
+        request: &CreateTopicsRequest,
+        response: &CreateTopicsResponse,
+    ) {
+        for result in
+            response.topics.iter().filter(|it| it.error_code == 0 && !request.validate_only)
+        {
+            let Some(topic) = request.topics.iter().find(|it| it.name == result.name) else {
+                continue;
+            };
+            let settings =
+                topic.configs.iter().filter_map(|it| Some((&*it.name, it.value.as_deref()?)));
+            let settings: SortedMap<&str, &str> = settings.collect();
+            let partitions = topic.num_partitions.max(result.num_partitions).max(1).unsigned_abs();
+            let created = CreatedTopic {
+                partitions,
+                min_insync_replicas: settings
+                    .get("min.insync.replicas")
+                    .and_then(|it| it.parse().ok()),
+                compacted: settings.get("cleanup.policy").is_some_and(|it| it.contains("compact")),
+            };
+            self.0.lock().topics.insert(topic.name.as_str().into(), created);
+        }
     }
 
     /// Adds the settings that showed in requests to those that a plan gives.
@@ -73,6 +178,23 @@ impl Written {
         let known = self.0.lock();
         for (machine, producer) in &known.producers {
             setup.producers.insert(Arc::clone(machine), producer.clone());
+        }
+        for (name, topic) in &known.topics {
+            setup.topics.entry(Arc::clone(name)).or_insert(TopicSetup {
+                partitions: topic.partitions,
+                min_insync_replicas: topic.min_insync_replicas.unwrap_or(setup.min_insync_replicas),
+                compacted: topic.compacted,
+                syncs_each_append: false,
+                tombstones_stay: None,
+                retention: None,
+                deleted_before: None,
+            });
+        }
+        for (name, further) in &known.further_groups {
+            let group = setup.groups.entry(Arc::clone(name)).or_insert_with(|| further.setup());
+            group.members.extend(further.members.iter().cloned());
+            // No effect is looked for in these members.
+            group.shows_work = false;
         }
         for group in setup.groups.values_mut() {
             for member in &group.members {

@@ -61,6 +61,8 @@ struct Machine {
     process: Option<Handle>,
     /// Where Apache Kafka keeps its logs, in real files.
     log_directory: Option<PathBuf>,
+    /// The names of the further clients in its process, such as `billing/1+audit`.
+    clients: Vec<NodeName>,
 }
 
 impl Machine {
@@ -106,6 +108,7 @@ impl Machines {
             lost_power: false,
             process: None,
             log_directory: None,
+            clients: Vec::new(),
         };
         self.by_name.lock().insert(node, machine);
     }
@@ -186,6 +189,42 @@ impl Machines {
         }
     }
 
+    /// Records an event of one of the clients in a machine's process. A client with a name of its own starts with its first
+    /// event, and stops and pauses with the machine.
+    pub(crate) fn record_of_client(&self, node: &NodeName, client: &NodeName, kind: EventKind) {
+        if client == node {
+            self.record_of_program(node, None, kind);
+            return;
+        }
+        let mut started = None;
+        self.change(node, |machine| {
+            if machine.status.is_up() && !machine.clients.contains(client) {
+                machine.clients.push(client.clone());
+                started = Some(MachineEvent::Started { incarnation: machine.starts });
+            }
+        });
+        if let Some(started) = started {
+            self.record(client, self.recorder.last_of(node), started);
+        }
+        if self.is_up(node) {
+            self.record(client, None, kind);
+        }
+    }
+
+    /// Records an event of a machine, and before it a copy for each further client in its process.
+    fn record_of_all(
+        &self,
+        node: &NodeName,
+        cause: Option<EventId>,
+        event: MachineEvent,
+    ) -> EventId {
+        let clients = self.by_name.lock().get(node).map(|machine| machine.clients.clone());
+        for client in clients.iter().flatten() {
+            self.record(client, cause, event.clone());
+        }
+        self.record(node, cause, event)
+    }
+
     /// Starts a machine that is not running. A machine that was asked to end starts once it has ended; other running
     /// machines are left alone.
     pub(crate) fn start(&self, node: &NodeName, cause: Option<EventId>) {
@@ -207,6 +246,7 @@ impl Machines {
             machine.is_leaving = false;
             machine.again = false;
             machine.starts += 1;
+            machine.clients.clear();
             (Arc::clone(&machine.program), machine.starts)
         };
         let machines = self.clone();
@@ -266,7 +306,7 @@ impl Machines {
             Exit::Died => (Status::Down, Loss::Process),
         };
         self.change(node, |machine| machine.end(status, loss));
-        let stopped = self.record(node, None, MachineEvent::Stopped { loss });
+        let stopped = self.record_of_all(node, None, MachineEvent::Stopped { loss });
         let supervised = self.by_name.lock().get(node).and_then(|machine| machine.restart_after);
         if let (Exit::Failed | Exit::Died, Some(time)) = (exit, supervised) {
             self.by_name.lock().get_mut(node).expect("it was there").again = true;
@@ -294,7 +334,7 @@ impl Machines {
             Loss::Power => self.world.power_loss(node),
             Loss::Process | Loss::Nothing => self.world.kill(node),
         }
-        self.record(node, cause, MachineEvent::Stopped { loss });
+        self.record_of_all(node, cause, MachineEvent::Stopped { loss });
     }
 
     pub(crate) fn pause(&self, node: &NodeName, cause: Option<EventId>) {
@@ -302,7 +342,7 @@ impl Machines {
             self.change(node, |machine| machine.status = Status::Paused);
             self.world.pause(node);
             self.change(node, |machine| machine.process.iter().for_each(Handle::pause));
-            self.record(node, cause, MachineEvent::Paused);
+            self.record_of_all(node, cause, MachineEvent::Paused);
         }
     }
 
@@ -311,7 +351,7 @@ impl Machines {
             self.change(node, |machine| machine.status = Status::Running);
             self.world.resume(node);
             self.change(node, |machine| machine.process.iter().for_each(Handle::resume));
-            self.record(node, cause, MachineEvent::Resumed);
+            self.record_of_all(node, cause, MachineEvent::Resumed);
         }
     }
 }

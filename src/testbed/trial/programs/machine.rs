@@ -228,8 +228,11 @@ impl Real {
         }
         let names = Arc::new(names);
         let farewell = Box::pin(self.machines.farewell(&self.node));
-        let mut wire = Wire::new(Arc::clone(&self.node), Arc::clone(&self.written));
-        wire.expect_group(self.group.clone());
+        let world = self.machines.world.clone();
+        let mut wire = Wire::new(Arc::clone(&self.node), Arc::clone(&self.written), move || {
+            Duration::from_nanos(world.now().as_nanos())
+        });
+        wire.expect_group(self.group.clone(), self.effects.is_some());
         let streams = Streams {
             wire,
             output: Lines::default(),
@@ -360,11 +363,11 @@ impl Watch {
         self.streams.lock()
     }
 
-    fn record_all(&self, kinds: Vec<EventKind>) {
-        for kind in kinds {
+    fn record_all(&self, kinds: Vec<(NodeName, EventKind)>) {
+        for (client, kind) in kinds {
             match self.worked_for(&kind) {
                 Some(delivery) => self.record_output(kind, delivery),
-                None => drop(self.real.record(None, kind)),
+                None => self.real.machines.record_of_client(&self.real.node, &client, kind),
             }
         }
     }
@@ -396,6 +399,7 @@ impl Watch {
     /// Records that the program sends a record as the effect of another one.
     fn record_output(&self, sent: EventKind, of: Delivery) {
         let Delivery { partition, offset, record } = of;
+        self.streams().wire.processed(&partition, offset);
         let processing = ProgramEvent::Processing {
             partition: partition.clone(),
             offset,
@@ -411,6 +415,7 @@ impl Watch {
         let Real { node, machines, group, .. } = &*self.real;
         let group = group.clone()?;
         let Delivery { partition, offset, record } = of;
+        self.streams().wire.processed(&partition, offset);
         let processing = ProgramEvent::Processing {
             partition: partition.clone(),
             offset,
@@ -482,6 +487,8 @@ impl Observer for Watch {
         let service = self.real.services.iter().find(|service| ***service == *to.host);
         if let Some(service) = service.cloned() {
             self.streams().calls.insert(connection, Call { service, waits: false });
+        } else {
+            self.streams().wire.connected(connection, to);
         }
     }
 

@@ -82,6 +82,9 @@ pub(super) async fn drive(world: World, plan: Arc<Plan>, seed: u64, recorder: Re
         Err(why) => return Driven { stuck: Some(why), ..Driven::default() },
     };
     let stuck = drive.phases().await;
+    if let Some(error) = drive.auditor.written().misnamed_group() {
+        drive.record(error);
+    }
     if let Some(what) = &stuck {
         drive.record(TrialEvent::NoProgress { what: what.as_str().into() });
     }

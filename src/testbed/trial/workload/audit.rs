@@ -149,9 +149,13 @@ impl Auditor {
             let mut consumer = Consumer::new(env, &self.bootstrap, config, None)?;
             findings.last_stable = consumer.end_offsets(&partitions).await?;
         }
-        for (name, group) in &self.plan.groups {
+        let planned = self.plan.groups.iter();
+        let mut groups: Vec<_> =
+            planned.map(|(name, group)| (name.clone(), self.plan.topics_of(group))).collect();
+        let further = self.written.further_groups().into_iter();
+        groups.extend(further.filter(|(name, _)| !self.plan.groups.contains_key(name)));
+        for (name, topics) in &groups {
             let mut of_group = partitions.clone();
-            let topics = self.plan.topics_of(group);
             of_group.retain(|it| topics.iter().any(|topic| topic == it.topic.as_str()));
             let client = operator::config(&format!("audit-{name}"), Some(name));
             let mut consumer = Consumer::new(env, &self.bootstrap, client, None)?;

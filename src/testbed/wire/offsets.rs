@@ -1,0 +1,178 @@
+//! The offsets that a consumer commits and looks up.
+
+use kafka_protocol::messages::{
+    ListOffsetsRequest, ListOffsetsResponse, OffsetCommitRequest, OffsetCommitResponse,
+    OffsetFetchRequest, OffsetFetchResponse, OffsetForLeaderEpochResponse,
+};
+use retrial_history::{ClientEvent, CommitKind, OffsetReach, Outcome, PositionReason};
+use retrial_protocol::{ResponseError, later_versions::topic_id};
+use retrial_types::{Offset, TopicPartition};
+
+use crate::wire::{About, Origin, Wire, outcome};
+
+/// The timestamps with which a client asks for the ends of a log (`ListOffsetsRequest`).
+const LATEST: i64 = -1;
+const EARLIEST: i64 = -2;
+
+/// Offsets on their way to a coordinator.
+pub(crate) struct Commit {
+    reader: usize,
+    /// The member that commits, and its generation at that time.
+    member: Option<(usize, Option<i32>)>,
+    offsets: Vec<OffsetReach>,
+}
+
+/// A request for an offset in a log, with the reason that a move to it would have.
+pub(crate) struct Lookup {
+    partition: TopicPartition,
+    why: PositionReason,
+}
+
+impl Wire {
+    pub(crate) fn commit(&mut self, origin: &Origin, request: &OffsetCommitRequest) -> About {
+        let mut offsets = Vec::new();
+        for topic in &request.topics {
+            let id = if topic.name.is_empty() {
+                topic_id(&topic.unknown_tagged_fields)
+            } else {
+                topic.topic_id
+            };
+            for one in &topic.partitions {
+                let partition = self.topics.partition(&topic.name, id, one.partition_index);
+                let offset = Offset(one.committed_offset);
+                offsets.extend(partition.map(|partition| OffsetReach { partition, offset }));
+            }
+        }
+        let index = self.reader(origin, &request.group_id);
+        let member = self.member(&request.group_id, &request.member_id);
+        let reader = &mut self.readers[index];
+        // A client may commit where a reset has put it, before it fetches from there.
+        for OffsetReach { partition, offset } in &offsets {
+            let cursor = reader.cursor(partition);
+            if !cursor.has_position()
+                && cursor.lookup(*offset).is_some()
+                && reader.has(&origin.client, partition)
+            {
+                reader.move_to(partition, *offset, true, true);
+            }
+        }
+        reader
+            .tell(ClientEvent::CommitInvoked { kind: CommitKind::Sync, offsets: offsets.clone() });
+        let member = member.map(|at| (at.member, reader.members[at.member].generation));
+        About::Commit(Commit { reader: index, member, offsets })
+    }
+
+    pub(crate) fn committed(&mut self, commit: Commit, response: &OffsetCommitResponse) {
+        use ResponseError::{FencedInstanceId, UnknownMemberId};
+        let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+        let code = partitions.map(|one| one.error_code).find(|code| *code != 0).unwrap_or(0);
+        let Commit { reader, member, .. } = commit;
+        self.commit_ended(commit, outcome(code));
+        let reader = &mut self.readers[reader];
+        if let Some(code @ (UnknownMemberId | FencedInstanceId)) =
+            ResponseError::try_from_code(code)
+            && let Some((member, generation)) = member
+            && reader.members[member].generation == generation
+        {
+            reader.lose(member, code);
+        }
+    }
+
+    pub(crate) fn commit_ended(&mut self, commit: Commit, outcome: Outcome) {
+        let Commit { reader, offsets, .. } = commit;
+        let reader = &mut self.readers[reader];
+        if outcome == Outcome::Ok {
+            offsets.iter().for_each(|it| reader.cursor(&it.partition).has_committed(it.offset));
+        }
+        reader.tell(ClientEvent::CommitEnded { kind: CommitKind::Sync, outcome, offsets });
+    }
+
+    pub(crate) fn committed_offsets(
+        &mut self,
+        origin: &Origin,
+        request: &OffsetFetchRequest,
+        response: &OffsetFetchResponse,
+    ) {
+        let mut found = Vec::new();
+        for topic in response.topics.iter().filter(|_| response.error_code == 0) {
+            for one in topic.partitions.iter().filter(|one| one.error_code == 0) {
+                let partition = TopicPartition::new(topic.name.as_str(), one.partition_index);
+                found.push((&request.group_id, partition, one.committed_offset));
+            }
+        }
+        for group in response.groups.iter().filter(|group| group.error_code == 0) {
+            for topic in &group.topics {
+                for one in topic.partitions.iter().filter(|one| one.error_code == 0) {
+                    let partition =
+                        self.topics.partition(&topic.name, topic.topic_id, one.partition_index);
+                    found.extend(partition.map(|it| (&group.group_id, it, one.committed_offset)));
+                }
+            }
+        }
+        for (group, partition, offset) in found {
+            let reader = self.reader(origin, group);
+            // -1 stands for none.
+            let offset = (offset >= 0).then_some(Offset(offset));
+            self.readers[reader].cursor(&partition).learnt_commit(offset);
+        }
+    }
+
+    pub(crate) fn list_offsets(request: &ListOffsetsRequest) -> Vec<Lookup> {
+        let mut lookups = Vec::new();
+        for topic in &request.topics {
+            for one in &topic.partitions {
+                let why = match one.timestamp {
+                    EARLIEST => PositionReason::ResetToEarliest,
+                    LATEST => PositionReason::ResetToLatest,
+                    _ => PositionReason::Seek,
+                };
+                let partition = TopicPartition::new(topic.name.as_str(), one.partition_index);
+                lookups.push(Lookup { partition, why });
+            }
+        }
+        lookups
+    }
+
+    pub(crate) fn offsets(
+        &mut self,
+        origin: &Origin,
+        asked: &[Lookup],
+        response: &ListOffsetsResponse,
+    ) {
+        for topic in &response.topics {
+            for one in topic.partitions.iter().filter(|one| one.error_code == 0) {
+                let partition = TopicPartition::new(topic.name.as_str(), one.partition_index);
+                if let Some(lookup) = asked.iter().find(|lookup| lookup.partition == partition) {
+                    self.looked_up(origin, &partition, Offset(one.offset), lookup.why);
+                }
+            }
+        }
+    }
+
+    /// A consumer goes back to the end of its leader epoch if the log was truncated there (KIP-320).
+    pub(crate) fn epoch_ends(&mut self, origin: &Origin, response: &OffsetForLeaderEpochResponse) {
+        for topic in &response.topics {
+            for one in topic.partitions.iter().filter(|one| one.error_code == 0) {
+                let partition = TopicPartition::new(topic.topic.as_str(), one.partition);
+                let end = Offset(one.end_offset);
+                self.looked_up(origin, &partition, end, PositionReason::LogTruncated);
+            }
+        }
+    }
+
+    /// These requests name no group, so each reader that may have sent one learns the offset.
+    fn looked_up(
+        &mut self,
+        origin: &Origin,
+        of: &TopicPartition,
+        offset: Offset,
+        why: PositionReason,
+    ) {
+        let has_no_group = self.has_no_group();
+        for (index, reader) in self.readers.iter_mut().enumerate() {
+            if reader.has(&origin.client, of) || (index == 0 && has_no_group) {
+                reader.cursor(of).looked_up(offset, why);
+            }
+        }
+    }
+}

@@ -1,0 +1,208 @@
+//! Tells the consumers of one process apart.
+//!
+//! All consumers of one group are one [`Reader`], because the coordinator's events name only their machine. The reader of the
+//! scenario's group has the machine's name, and those of other groups are named `MACHINE+GROUP`. A fetch names no group: it
+//! belongs to the reader that has the partition under the same client id.
+
+use std::sync::Arc;
+
+use retrial_history::{
+    ClientEvent, Delivery, EventKind, NodeName, PositionReason, ProgramEvent, Uncertainty,
+};
+use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
+
+use crate::cursor::{Context, Cursor, Move};
+use crate::membership::Member;
+use crate::wire::{Origin, Wire};
+
+/// The consumers of a process that have one group.
+#[derive(Default)]
+pub(crate) struct Reader {
+    pub node: NodeName,
+    /// `None` for the first reader of a program that the scenario gives no group.
+    pub group: Option<Arc<str>>,
+    /// Empty if the application assigns the partitions itself.
+    pub members: Vec<Member>,
+    /// The client ids that have sent requests for the group.
+    pub clients: SortedSet<Arc<str>>,
+    /// The connections that have carried requests of its members, and those of its fetches.
+    pub group_connections: SortedSet<u64>,
+    pub fetch_connections: SortedSet<u64>,
+    pub cursors: SortedMap<TopicPartition, Cursor>,
+    /// True if the last records may still be in the program's hands.
+    pub is_busy: bool,
+    is_uncertain: bool,
+    /// The events that the message in hand has shown so far.
+    pub events: Vec<EventKind>,
+}
+
+/// The reader of a fetched partition.
+#[derive(Clone, Copy)]
+pub(crate) struct Attribution {
+    pub reader: usize,
+    /// False for a partition that its group has not assigned to the client.
+    pub is_assigned: bool,
+    /// True if the fetch could also be one of another reader.
+    pub is_shared: bool,
+}
+
+impl Reader {
+    pub(crate) fn new(node: NodeName, group: Option<Arc<str>>) -> Self {
+        Reader { node, group, ..Reader::default() }
+    }
+
+    pub(crate) fn tell(&mut self, event: impl Into<EventKind>) {
+        self.events.push(event.into());
+    }
+
+    pub(crate) fn cursor(&mut self, partition: &TopicPartition) -> &mut Cursor {
+        self.cursors.entry(partition.clone()).or_default()
+    }
+
+    /// True if this client may fetch the partition for the group.
+    pub(crate) fn has(&self, client: &str, partition: &TopicPartition) -> bool {
+        if self.members.is_empty() {
+            return self.clients.contains(client) && self.cursors.contains_key(partition);
+        }
+        self.members.iter().any(|it| *it.client == *client && it.assigned.contains(partition))
+    }
+
+    /// Returns how well a fetch fits, for comparison with the readers that have the same client id and partition. The
+    /// strongest evidence comes first.
+    fn fit(&self, origin: &Origin, partition: &TopicPartition, offset: Offset) -> [bool; 7] {
+        let connection = origin.connection;
+        let cursor = self.cursors.get(partition);
+        let is_at = cursor.is_some_and(|it| it.is_at(offset));
+        let is_known = self.fetch_connections.contains(&connection);
+        let last = cursor.and_then(|it| it.connection);
+        let is_served = last.is_some_and(|last| self.fetch_connections.contains(&last));
+        [
+            self.group_connections.contains(&connection),
+            self.has(&origin.client, partition),
+            is_known && is_at,
+            cursor.is_some_and(|it| it.may_begin_at(offset)),
+            is_known,
+            is_at && !is_served,
+            is_at,
+        ]
+    }
+
+    /// Records that the consumer goes on from another offset than its position.
+    ///
+    /// `is_alone` is false if the fetch may be one of another consumer in the process.
+    pub(crate) fn move_to(
+        &mut self,
+        partition: &TopicPartition,
+        offset: Offset,
+        shows_work: bool,
+        is_alone: bool,
+    ) {
+        let context = Context { is_member: !self.members.is_empty(), shows_work };
+        let why = match self.cursor(partition).move_to(offset, context) {
+            Move::For(why) => why,
+            Move::Unjustified if is_alone => return,
+            Move::Unjustified | Move::Uncertain => {
+                self.doubt(partition, offset, context, is_alone);
+                PositionReason::Seek
+            }
+        };
+        self.tell(ClientEvent::PositionSet { partition: partition.clone(), offset, why });
+    }
+
+    fn doubt(&mut self, at: &TopicPartition, offset: Offset, context: Context, is_alone: bool) {
+        if std::mem::replace(&mut self.is_uncertain, true) {
+            return;
+        }
+        let remedy = if !is_alone {
+            "Give each consumer of the process its own client.id"
+        } else if !context.shows_work {
+            "Say with `effect` how the program shows its work"
+        } else {
+            "If the program seeks on purpose, judge it by its effects; if not, its client library has moved"
+        };
+        let node = &self.node;
+        let reason = format!(
+            "{node} went on from {at}@{offset}, and its requests do not show whether the program \
+             called seek(). {remedy}"
+        );
+        self.tell(ProgramEvent::Uncertain { about: Uncertainty::Positions, reason: reason.into() });
+    }
+
+    /// Records a poll. An empty one is an event only if it follows one with records.
+    pub(crate) fn polled(&mut self, records: Vec<Delivery>) {
+        if std::mem::replace(&mut self.is_busy, !records.is_empty()) || self.is_busy {
+            self.tell(ProgramEvent::Polled { records });
+        }
+    }
+}
+
+impl Wire {
+    /// Returns the index of a group's reader, which this client belongs to from now on.
+    pub(crate) fn reader(&mut self, origin: &Origin, group: &str) -> usize {
+        let known = self.readers.iter().position(|it| it.group.as_deref() == Some(group));
+        let index = known.unwrap_or_else(|| {
+            let node = format!("{}+{group}", self.machine).into();
+            self.readers.push(Reader::new(node, Some(group.into())));
+            self.readers.len() - 1
+        });
+        self.readers[index].clients.insert(Arc::clone(&origin.client));
+        index
+    }
+
+    /// Returns the reader that fetches a partition. `None` for a consumer without a group beside those with one, such as
+    /// the one that restores the state of Kafka Streams.
+    pub(crate) fn attribute(
+        &self,
+        origin: &Origin,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) -> Option<Attribution> {
+        let client = &origin.client;
+        let all = self.readers.iter().enumerate().rev();
+        let candidates =
+            all.filter(|(_, it)| it.clients.contains(client) && it.cursors.contains_key(partition));
+        let is_shared = candidates.clone().count() > 1;
+        let best = candidates.max_by_key(|(_, it)| it.fit(origin, partition, offset));
+        if let Some((reader, found)) = best {
+            let is_assigned = found.has(client, partition);
+            return Some(Attribution { reader, is_assigned, is_shared });
+        }
+
+        self.has_no_group().then_some(Attribution {
+            reader: 0,
+            is_assigned: true,
+            is_shared: false,
+        })
+    }
+
+    /// Notes that the program uses a reader's group.
+    pub(crate) fn note_group(&self, reader: usize) {
+        let Reader { node, group: Some(group), cursors, .. } = &self.readers[reader] else {
+            return;
+        };
+        if let Some(expected) = &self.readers[0].group {
+            self.written.note_group(&self.machine, expected, group);
+        }
+        if reader > 0 {
+            self.written.note_further(group, node, cursors.keys().map(|it| &it.topic.0));
+        }
+    }
+
+    /// True if no consumer of the process has asked to join a group.
+    pub(crate) fn has_no_group(&self) -> bool {
+        self.readers.iter().all(|reader| reader.members.is_empty())
+    }
+
+    /// True if the wire learns which records of this partition the reader has finished. The effects are those of the
+    /// scenario's group, and of the records that it forwards to other topics.
+    pub(crate) fn shows_work(&self, reader: usize, partition: &TopicPartition) -> bool {
+        let mut of_scenario = self.readers[0].cursors.keys();
+        self.has_effects && (reader == 0 || of_scenario.all(|it| it.topic != partition.topic))
+    }
+
+    /// Notes that the program has shown all effects of a record.
+    pub fn processed(&mut self, partition: &TopicPartition, offset: Offset) {
+        let cursors = self.readers.iter_mut().filter_map(|it| it.cursors.get_mut(partition));
+        cursors.for_each(|cursor| cursor.finish(offset));
+    }
+}

@@ -1,0 +1,237 @@
+//! The identity of sends, and the producers of a process.
+
+use kafka_protocol::messages::{produce_request::*, produce_response::*};
+use retrial_types::{ProducerEpoch, ProducerId, Sequence};
+
+use super::*;
+
+/// The producer id, epoch and sequence number of a producer that is not idempotent.
+const PLAIN: (i64, i16, i32) = (-1, -1, -1);
+
+fn request(values: &[&'static str], timestamp: i64, number: (i64, i16, i32)) -> ProduceRequest {
+    let options = BatchOptions {
+        producer_id: ProducerId(number.0),
+        producer_epoch: ProducerEpoch(number.1),
+        base_sequence: Sequence(number.2),
+        ..BatchOptions::default()
+    };
+    let data =
+        PartitionProduceData::default().with_records(Some(batch(values, timestamp, &options)));
+    let topic = TopicProduceData::default().with_name(orders()).with_partition_data(vec![data]);
+    ProduceRequest::default().with_acks(-1).with_topic_data(vec![topic])
+}
+
+impl Process {
+    fn send(
+        &mut self,
+        values: &[&'static str],
+        timestamp: i64,
+        number: (i64, i16, i32),
+    ) -> Pending {
+        self.request(7, &request(values, timestamp, number))
+    }
+
+    fn produced(&mut self, to: Pending, error: Option<ResponseError>) {
+        let result =
+            PartitionProduceResponse::default().with_error_code(error.map_or(0, |it| it.code()));
+        let topic = TopicProduceResponse::default()
+            .with_name(orders())
+            .with_partition_responses(vec![result]);
+        self.respond(to, &ProduceResponse::default().with_responses(vec![topic]));
+    }
+
+    fn deliver(&mut self, values: &[&'static str], timestamp: i64, number: (i64, i16, i32)) {
+        let sent = self.send(values, timestamp, number);
+        self.produced(sent, None);
+    }
+
+    fn is_librdkafka(&mut self) {
+        self.request(
+            3,
+            &ApiVersionsRequest::default().with_client_software_name("librdkafka".into()),
+        );
+    }
+
+    fn send_in_transaction(
+        &mut self,
+        id: &'static str,
+        value: &'static str,
+        number: (i64, i16, i32),
+    ) {
+        let id = Some(StrBytes::from(id).into());
+        let sent = self.request(7, &request(&[value], 5, number).with_transactional_id(id));
+        self.produced(sent, None);
+    }
+}
+
+#[test]
+fn a_retry_is_known_although_it_is_encoded_and_batched_again() {
+    for [first, second] in [[PLAIN; 2], [(7, 0, 0), (7, 0, 1)]] {
+        let mut app = Process::new();
+        app.send(&["a", "b"], 5, first);
+        app.disconnect();
+        app.deliver(&["a"], 9, first);
+        app.deliver(&["b", "c"], 9, second);
+        let retry = "try 2 after NetworkException";
+        assert_eq!(
+            app.told(),
+            format!(
+                "sent app#0; sent app#1; {retry}; ok app#0; sent app#2; {retry}; ok app#1; ok app#2"
+            )
+        );
+    }
+}
+
+#[test]
+fn a_retry_under_a_new_epoch_is_the_same_send() {
+    let mut app = Process::new();
+    app.is_librdkafka();
+    let sent = app.send(&["a"], 5, (7, 0, 3));
+    app.produced(sent, Some(ResponseError::OutOfOrderSequenceNumber));
+    app.deliver(&["a"], 5, (7, 1, 0));
+    assert_eq!(app.told(), "sent app#0; try 2 after OutOfOrderSequenceException; ok app#0");
+}
+
+#[test]
+fn the_applications_resend_is_a_second_attempt() {
+    for [first, second] in [[PLAIN; 2], [(7, 0, 0), (7, 1, 0)]] {
+        let mut app = Process::new();
+        app.send(&["a"], 5, first);
+        app.disconnect();
+        app.is_librdkafka();
+        app.deliver(&["a"], 2005, second);
+        assert_eq!(app.told(), "sent app#0; unknown app#0; sent app#0.2; ok app#0.2");
+    }
+}
+
+#[test]
+fn a_resend_may_overtake_the_response_for_which_the_application_has_timed_out() {
+    let mut app = Process::new();
+    app.is_librdkafka();
+    let first = app.send(&["a"], 5, (7, 0, 0));
+    app.wait(2);
+    app.send(&["a"], 2005, (7, 0, 1));
+    app.produced(first, None);
+    assert_eq!(app.told(), "sent app#0; sent app#0.2; ok app#0");
+}
+
+#[test]
+fn equal_records_are_separate_sends_if_nothing_went_wrong() {
+    let mut app = Process::new();
+    app.deliver(&["a"], 5, PLAIN);
+    app.send(&["a", "a"], 5, PLAIN);
+    app.send(&["a"], 5, PLAIN);
+    assert_eq!(app.told(), "sent app#0; ok app#0; sent app#1; sent app#2; sent app#3");
+}
+
+#[test]
+fn only_sequence_numbers_tell_a_retry_from_an_equal_record() {
+    for (number, is_uncertain) in [(PLAIN, true), ((7, 0, 0), false)] {
+        let mut app = Process::new();
+        app.send(&["a", "a"], 5, number);
+        app.disconnect();
+        app.deliver(&["a", "a"], 5, number);
+        assert_eq!(app.told().contains("uncertain Sends"), is_uncertain);
+    }
+}
+
+#[test]
+fn an_equal_record_after_a_slow_acknowledgement_may_be_a_resend() {
+    let mut app = Process::new();
+    let sent = app.send(&["a"], 5, PLAIN);
+    app.wait(30);
+    app.produced(sent, None);
+    app.send(&["a"], 9, PLAIN);
+    assert_eq!(app.told(), "sent app#0; ok app#0; uncertain Sends; sent app#1");
+}
+
+#[test]
+fn another_record_under_a_reused_sequence_number_ends_the_first() {
+    let mut app = Process::new();
+    app.is_librdkafka();
+    let sent = app.send(&["a"], 5, (7, 0, 0));
+    app.produced(sent, Some(ResponseError::NotLeaderOrFollower));
+    app.deliver(&["b"], 5, (7, 0, 0));
+    assert_eq!(app.told(), "sent app#0; sent app#1; unknown app#0; ok app#1");
+}
+
+#[test]
+fn a_batch_is_still_open_when_its_successor_is_acknowledged() {
+    let mut app = Process::new();
+    app.is_librdkafka();
+    let sent = app.send(&["a"], 5, (7, 0, 0));
+    app.produced(sent, Some(ResponseError::RequestTimedOut));
+    app.deliver(&["b"], 5, (7, 0, 1));
+    assert_eq!(app.told(), "sent app#0; sent app#1; ok app#1");
+}
+
+#[test]
+fn a_client_that_reorders_its_retries_has_not_given_up_at_once() {
+    let mut app = Process::new();
+    app.send(&["a"], 5, (7, 0, 0));
+    app.disconnect();
+    app.deliver(&["b"], 5, (7, 0, 0));
+    assert_eq!(app.told(), "sent app#0; sent app#1; ok app#1");
+    app.wait(60);
+    app.deliver(&["c"], 5, (7, 0, 1));
+    assert_eq!(app.told(), "sent app#2; unknown app#0; ok app#2");
+}
+
+#[test]
+fn a_rejected_retry_may_be_in_the_log() {
+    let mut app = Process::new();
+    app.send(&["a"], 5, PLAIN);
+    app.disconnect();
+    let sent = app.send(&["a", "b"], 5, PLAIN);
+    app.told();
+    app.produced(sent, Some(ResponseError::TopicAuthorizationFailed));
+    assert_eq!(app.told(), "unknown app#0; failed app#1");
+}
+
+#[test]
+fn producers_that_live_side_by_side_have_their_own_names() {
+    let mut app = Process::new();
+    app.on(1).send(&["a"], 5, (7, 0, 0));
+    app.on(2).send(&["b"], 5, (8, 0, 0));
+    app.on(3).send(&["c"], 5, PLAIN);
+    app.on(4).send(&["d"], 5, (7, 0, 1));
+    assert_eq!(
+        app.told(),
+        "sent app#0; +producer-2 sent app+producer-2#0; +producer-3 sent app+producer-3#0; sent app#1"
+    );
+    let mut setup = retrial_history::Setup::default();
+    app.written.describe(&mut setup);
+    assert_eq!(
+        setup.producers.values().map(|it| it.idempotent).collect::<Vec<_>>(),
+        [true, true, false]
+    );
+}
+
+#[test]
+fn each_transactional_id_has_its_own_transactions() {
+    let mut app = Process::new();
+    app.send_in_transaction("one", "a", (7, 0, 0));
+    app.send_in_transaction("two", "a", (8, 0, 0));
+    app.told();
+    let end = EndTxnRequest::default().with_transactional_id(StrBytes::from("one").into());
+    let end = app.request(3, &end);
+    app.respond(end, &EndTxnResponse::default());
+    app.send_in_transaction("two", "b", (8, 0, 1));
+    app.send_in_transaction("one", "a", (7, 0, 1));
+    assert_eq!(
+        app.told(),
+        "Abort; ended ok; +producer-2 sent app+producer-2#1; +producer-2 ok app+producer-2#1; begun; \
+         sent app#1; ok app#1"
+    );
+}
+
+#[test]
+fn a_new_epoch_ends_the_open_transaction() {
+    let mut app = Process::new();
+    app.send_in_transaction("one", "a", (7, 0, 0));
+    let id = Some(StrBytes::from("one").into());
+    let init = app.request(2, &InitProducerIdRequest::default().with_transactional_id(id));
+    app.respond(init, &InitProducerIdResponse::default());
+    app.send_in_transaction("one", "a", (7, 1, 0));
+    assert_eq!(app.told(), "begun; sent app#0; ok app#0; initialised; begun; sent app#1; ok app#1");
+}
