@@ -16,7 +16,7 @@ use retrial_env::{BoxFuture, Env};
 use retrial_trap::{Call, ClockPage, Exit, Happening, Launch, Pid, Supervisor};
 
 use crate::{
-    Ending, Names, Observer, Output, Printed, Program, Warden, calls,
+    Ending, Names, Observer, Output, Printed, Program, Warden, Writer, calls,
     descriptors::{Descriptors, Objects},
     errno::Errno,
     files,
@@ -501,7 +501,8 @@ impl Kernel {
     /// Passes on what the program prints.
     pub fn print(&mut self, output: Output, bytes: &[u8]) {
         self.printed.add(bytes);
-        self.observer.printed(output, bytes);
+        let by = Writer { process: self.process().number, thread: self.thread().number };
+        self.observer.printed(by, output, bytes);
     }
 
     /// Answers all new calls, in the order of the threads. After a birth there are two, and the order in which they came

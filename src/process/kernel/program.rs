@@ -69,13 +69,21 @@ pub enum Output {
     Error,
 }
 
+/// The thread that prints, by the numbers that the program sees. They are 0 if it is not known.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+#[allow(missing_docs)]
+pub struct Writer {
+    pub process: i32,
+    pub thread: i32,
+}
+
 /// Learns what a program does. Each method is called at the moment when it happens.
 pub trait Observer: Send + Sync {
     /// False if the machine has stopped. The program then does nothing more.
     fn is_alive(&self) -> bool;
 
     /// The program printed these bytes.
-    fn printed(&self, output: Output, bytes: &[u8]);
+    fn printed(&self, by: Writer, output: Output, bytes: &[u8]);
 
     /// The program opened a connection, whose number is new.
     fn connected(&self, connection: u64, to: &Address);

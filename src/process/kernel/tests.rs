@@ -10,7 +10,7 @@ use retrial_env::{Address, Env};
 use retrial_sim::{MachineOptions, World, WorldOptions};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::{Ending, Names, Observer, Output, Program, run};
+use crate::{Ending, Names, Observer, Output, Program, Writer, run};
 
 /// The output of a program, and when it ended.
 #[derive(Clone, PartialEq, Debug)]
@@ -31,7 +31,7 @@ impl Observer for Printed {
         true
     }
 
-    fn printed(&self, _: Output, bytes: &[u8]) {
+    fn printed(&self, _: Writer, _: Output, bytes: &[u8]) {
         self.0.lock().unwrap().extend(bytes);
     }
 

@@ -153,7 +153,7 @@ impl Wire {
                     offset: record.offset,
                     record: self.written.identify(partition, (&record).into()),
                 };
-                self.seen.add(delivery.clone(), record.key, record.value);
+                self.seen.received.push((delivery.clone(), (&record).into()));
                 fetched.records.push(delivery);
             }
         }

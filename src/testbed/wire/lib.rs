@@ -34,6 +34,6 @@ mod written;
 
 pub use frames::Frames;
 pub use identity::Stored;
-pub use seen::{Mention, Untraced};
+pub use seen::{Content, Seen};
 pub use wire::Wire;
 pub use written::Written;

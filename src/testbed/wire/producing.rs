@@ -154,7 +154,7 @@ impl Wire {
         let key = record.key.as_deref().and_then(|key| str::from_utf8(key).ok()).map(Into::into);
         let sent = ProgramEvent::Sent { record: id.clone(), topic: Arc::clone(topic), key };
         self.tell(&id.producer, sent);
-        self.values.extend(record.value.clone().map(|value| (id.clone(), value)));
+        self.seen.sent.insert(id.clone(), record.into());
         self.sends.add(id, scope, outgoing.clone(), now)
     }
 

@@ -10,8 +10,8 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::HeaderVersion;
 use retrial_env::Address;
 use retrial_history::{
-    ClientEvent, Delivery, EventKind, Failure, NodeName, OffsetReach, Outcome, ProgramEvent,
-    RecordId, TransactionResult,
+    ClientEvent, EventKind, Failure, NodeName, OffsetReach, Outcome, ProgramEvent,
+    TransactionResult,
 };
 use retrial_protocol::message::{RequestHead, decode_request, decode_response};
 use retrial_protocol::{ResponseError, codecs::Codec, exception::exception_of};
@@ -21,7 +21,7 @@ use rustc_hash::FxHashMap as HashMap;
 use crate::consuming::{Fetch, Session};
 use crate::membership::MemberAt;
 use crate::offsets::{Commit, Lookup};
-use crate::{Mention, Untraced, Written, frames::Frames, seen::Seen, topics::Topics};
+use crate::{Written, frames::Frames, seen::Seen, topics::Topics};
 use crate::{producers::Producer, producing::Sending, readers::Reader, sends::Sends};
 
 /// Turns the bytes of one process's connections into events, each with the name of its client.
@@ -43,10 +43,7 @@ pub struct Wire {
     pub(crate) readers: Vec<Reader>,
     /// True if the scenario says how the program shows its work.
     pub(crate) has_effects: bool,
-    /// The records that the process has received.
     pub(crate) seen: Seen,
-    /// The values of the records that were sent last.
-    pub(crate) values: Vec<(RecordId, Bytes)>,
     /// The events that the bytes in hand have shown so far.
     pub(crate) events: Vec<(NodeName, EventKind)>,
 }
@@ -132,7 +129,6 @@ impl Wire {
             transactions: 0,
             has_effects: false,
             seen: Seen::default(),
-            values: Vec::new(),
             events: Vec::new(),
         }
     }
@@ -150,7 +146,6 @@ impl Wire {
 
     /// Takes bytes that the program sent, and returns what it thereby did.
     pub fn sent(&mut self, connection: u64, bytes: &[u8]) -> Vec<(NodeName, EventKind)> {
-        self.values.clear();
         self.connections.entry(connection).or_default().requests.add(bytes);
         while let Some(frame) =
             self.connections.get_mut(&connection).and_then(|it| it.requests.take())
@@ -199,15 +194,9 @@ impl Wire {
         std::mem::take(&mut self.events)
     }
 
-    /// Returns the received record that the program names, with which it has now worked.
-    pub fn worked_on(&mut self, mention: Mention<'_>) -> Result<Delivery, Untraced> {
-        self.seen.find(mention)
-    }
-
-    /// Returns the value of a record that the program has just sent, as text.
-    pub fn value_of(&self, sent: &RecordId) -> Option<String> {
-        let (_, value) = self.values.iter().find(|(record, _)| record == sent)?;
-        Some(String::from_utf8_lossy(value).into_owned())
+    /// Returns the contents of the records in the events since the last call.
+    pub fn take_seen(&mut self) -> Seen {
+        std::mem::take(&mut self.seen)
     }
 
     /// Notes that the program has ended in good order, and returns what it leaves unfinished.

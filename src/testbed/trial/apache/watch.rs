@@ -8,7 +8,7 @@ use retrial_coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use retrial_env::{Address, BoxFuture, Lock};
 use retrial_events::{BrokerEvent, Event, LogChange, ReplicaChange, TransactionPart, names_of};
 use retrial_history::{Fate, NodeName, ProgramEvent, decided};
-use retrial_kernel::{Names, Observer, Output};
+use retrial_kernel::{Names, Observer, Output, Writer};
 use retrial_metadata::{ConfigResource, METADATA_TOPIC};
 use retrial_protocol::batch::{Batch, Batches, EndTransactionMarker};
 use retrial_types::{BrokerId, Offset, SortedMap, TopicPartition};
@@ -422,7 +422,7 @@ impl Observer for Watch {
         self.machines.runs(&self.node, self.start)
     }
 
-    fn printed(&self, _: Output, bytes: &[u8]) {
+    fn printed(&self, _: Writer, _: Output, bytes: &[u8]) {
         let mut said = self.said.lock();
         for line in said.lines.add(bytes) {
             tracing::debug!(node = %self.node, "{line}");

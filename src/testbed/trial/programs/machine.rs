@@ -7,21 +7,21 @@ use std::{
     time::Duration,
 };
 
+use retrial_effects::{Call as Request, Process, Tracker};
 use retrial_env::{Address, Env, Lock};
 use retrial_history::{
     ClientEvent, Delivery, EventId, EventKind, NO_ANSWER, NodeName, PROGRAM_FAILED, ProgramEvent,
-    UNTRACED_EFFECT,
 };
-use retrial_kernel::{Ending, Names, Observer, Output};
+use retrial_kernel::{Ending, Names, Observer, Output, Writer};
 use retrial_plan::{Command, Environment, Plan, RealServer, Span};
 use retrial_types::SortedMap;
-use retrial_wire::{Mention, Untraced, Wire, Written};
+use retrial_wire::{Wire, Written};
 
 use super::{
     effects::Effects,
     folder::Folders,
     java::{add_jvm_option, switch_threads},
-    printed::{Complaints, Lines},
+    printed::{Complaints, Writers, shortened},
 };
 use crate::{
     cluster::{Exit, Machines, Program},
@@ -41,9 +41,6 @@ const PASSED_ON: [&str; 9] = [
     "DOTNET_ROOT",
 ];
 
-/// The most signs of an effect that a message quotes.
-const QUOTED: usize = 120;
-
 /// A program that fails so often in turn before its first connection cannot start. From then on each restart takes twice as
 /// long as the last, up to this time, because each start costs real time.
 const FALSE_STARTS: u32 = 3;
@@ -56,7 +53,7 @@ struct Real {
     environment: Vec<(OsString, OsString)>,
     /// The group whose records it works on; `None` for a producer.
     group: Option<Arc<str>>,
-    effects: Option<Effects>,
+    effects: Option<Arc<Effects>>,
     restart_after: Option<Span>,
     /// How often it has failed since its last connection.
     failures: Lock<u32>,
@@ -110,13 +107,13 @@ pub fn add_programs(
     }
     for (name, group) in &plan.groups {
         let Some(command) = &group.program else { continue };
+        let effects = Effects::new(plan, group, machines)?.map(Arc::new);
         for (index, member) in group.members.iter().enumerate() {
-            let effects = group.effect.first().map(|it| Effects::new(&it.visible)).transpose()?;
             add(
                 plan,
                 Real {
                     group: Some(name.as_str().into()),
-                    effects,
+                    effects: effects.clone(),
                     restart_after: group.app.restart_after,
                     ..real(member, index + 1, command, &group.env)
                 },
@@ -235,8 +232,7 @@ impl Real {
         wire.expect_group(self.group.clone(), self.effects.is_some());
         let streams = Streams {
             wire,
-            output: Lines::default(),
-            errors: Lines::default(),
+            writers: Writers::default(),
             complaints: Complaints::default(),
             calls: SortedMap::new(),
         };
@@ -310,22 +306,30 @@ impl Watches {
         all.entry(node.clone()).or_default().push(watch);
     }
 
-    /// Notes that a service does its work for a call. Returns the event that shows it as the effect of a record, if it is
-    /// one.
-    pub fn called(&self, caller: &str, service: &str, line: &str, body: &str) -> Option<EventId> {
+    /// Notes that a service does its work for a call. Returns the last event of the effects that this is.
+    pub fn called(&self, caller: &str, request: Request<'_>) -> Option<EventId> {
         let watch = self.0.lock().get(caller)?.last().cloned()?;
-        watch.real.effects.as_ref().filter(|effects| effects.is_call(service, line))?;
-        let text = format!("{line} {body}");
-        let delivery = watch.worked_on(Mention::Within(&text), &text)?;
-        watch.record_effect(None, delivery)
+        watch.track(None, |tracker, by| tracker.called(by, request))
     }
 
-    /// Returns the record that one of a machine's processes has received, the last process first.
-    fn find(&self, node: &str, mention: Mention<'_>) -> Result<Delivery, Untraced> {
-        let of_node = self.0.lock().get(node).cloned();
-        let mut found =
-            of_node.iter().flatten().rev().map(|it| it.streams().wire.worked_on(mention));
-        found.find(|found| *found != Err(Untraced::NoRecord)).unwrap_or(Err(Untraced::NoRecord))
+    /// Notes that a service rejects a call with this status.
+    pub fn rejected(&self, caller: &str, request: Request<'_>, status: u16) -> Option<EventId> {
+        let watch = self.0.lock().get(caller)?.last().cloned()?;
+        watch.track(None, |tracker, by| tracker.rejected(by, request, status))
+    }
+
+    /// Records what is uncertain about the effects, now that the trial is over.
+    pub fn finish(&self) {
+        let all: Vec<Arc<Watch>> = self.0.lock().values().flatten().cloned().collect();
+        let mut groups = SortedMap::new();
+        for watch in &all {
+            let rests = watch.streams().writers.rests();
+            for (_, rest) in rests {
+                watch.track(None, |tracker, _| tracker.cut_off(&rest));
+            }
+            groups.extend(watch.real.effects.as_ref().map(|effects| (&watch.real.group, effects)));
+        }
+        groups.values().for_each(|effects| effects.finish());
     }
 
     /// Forgets all programs, which hold the trial in memory.
@@ -344,8 +348,7 @@ pub struct Watch {
 /// The output and the connections of a program, as far as they were read.
 struct Streams {
     wire: Wire,
-    output: Lines,
-    errors: Lines,
+    writers: Writers,
     complaints: Complaints,
     /// The connections to services, by their numbers.
     calls: SortedMap<u64, Call>,
@@ -364,73 +367,43 @@ impl Watch {
     }
 
     fn record_all(&self, kinds: Vec<(NodeName, EventKind)>) {
+        let seen = self.streams().wire.take_seen();
         for (client, kind) in kinds {
-            match self.worked_for(&kind) {
-                Some(delivery) => self.record_output(kind, delivery),
-                None => self.real.machines.record_of_client(&self.real.node, &client, kind),
+            let sent = match kind.program() {
+                Some(ProgramEvent::Sent { record, topic, .. }) => {
+                    seen.sent.get_key_value(record).zip(Some(topic.clone()))
+                }
+                _ => None,
+            };
+            self.real.machines.record_of_client(&self.real.node, &client, kind);
+            if let Some(((record, it), topic)) = sent {
+                self.track(None, |tracker, by| {
+                    tracker.sent(by, record, &topic, &it.key, &it.value)
+                });
             }
+        }
+        for (delivery, it) in &seen.received {
+            self.track(None, |tracker, by| tracker.received(by, delivery, &it.key, &it.value));
         }
     }
 
-    /// Returns the record that an effect names. If there is none, the history says so.
-    fn worked_on(&self, mention: Mention<'_>, effect: &str) -> Option<Delivery> {
-        let names = match self.real.watches.find(&self.real.node, mention) {
-            Ok(delivery) => return Some(delivery),
-            Err(Untraced::NoRecord) => "no record that the program has received",
-            Err(Untraced::SeveralRecords) => "several records",
-        };
-        let effect: String = effect.trim().chars().take(QUOTED).collect();
-        let message = format!("the effect `{effect}` names {names}").into();
-        self.real.record(None, ClientEvent::Error { name: UNTRACED_EFFECT.into(), message });
-        None
-    }
-
-    /// Returns the record for which the program sends another one, if that is its effect.
-    fn worked_for(&self, kind: &EventKind) -> Option<Delivery> {
-        let Some(ProgramEvent::Sent { record, topic, key }) = kind.program() else {
-            return None;
-        };
-        self.real.effects.as_ref().filter(|effects| effects.is_in(topic))?;
-        let value = self.streams().wire.value_of(record).unwrap_or_default();
-        let text = format!("{} {value}", key.as_deref().unwrap_or_default());
-        self.worked_on(Mention::Within(&text), &text)
-    }
-
-    /// Records that the program sends a record as the effect of another one.
-    fn record_output(&self, sent: EventKind, of: Delivery) {
-        let Delivery { partition, offset, record } = of;
-        self.streams().wire.processed(&partition, offset);
-        let processing = ProgramEvent::Processing {
-            partition: partition.clone(),
-            offset,
-            record: record.clone(),
-        };
-        let begun = self.real.record(None, processing);
-        self.real.record(Some(begun), sent);
-        self.real.record(Some(begun), ProgramEvent::Processed { partition, offset, record });
-    }
-
-    /// Records the effect of a record. It counts even if the program has died since.
-    fn record_effect(&self, cause: Option<EventId>, of: Delivery) -> Option<EventId> {
-        let Real { node, machines, group, .. } = &*self.real;
-        let group = group.clone()?;
-        let Delivery { partition, offset, record } = of;
-        self.streams().wire.processed(&partition, offset);
-        let processing = ProgramEvent::Processing {
-            partition: partition.clone(),
-            offset,
-            record: record.clone(),
-        };
-        let begun = machines.record(node, cause, processing);
-        let effect = ProgramEvent::Effect {
-            group,
-            partition: partition.clone(),
-            offset,
-            record: record.clone(),
-        };
-        machines.record(node, Some(begun), effect);
-        let processed = ProgramEvent::Processed { partition, offset, record };
-        Some(machines.record(node, Some(begun), processed))
+    /// Passes an act of the program on to its group's effects, and records what follows from it.
+    fn track(
+        &self,
+        cause: Option<EventId>,
+        act: impl FnOnce(&mut Tracker, &Process) -> Vec<ProgramEvent>,
+    ) -> Option<EventId> {
+        let effects = self.real.effects.as_ref()?;
+        let by = Process { machine: self.real.node.clone(), start: self.start };
+        let events = effects.track(|tracker| act(tracker, &by));
+        for event in &events {
+            if let ProgramEvent::Processed { partition, offset, .. }
+            | ProgramEvent::Forwarded { of: Delivery { partition, offset, .. }, .. } = event
+            {
+                self.streams().wire.processed(partition, *offset);
+            }
+        }
+        effects.record(&by, cause, events)
     }
 
     fn record_unanswered(&self, service: &NodeName) {
@@ -439,27 +412,23 @@ impl Watch {
     }
 
     fn finish(&self, ending: &Ending) {
-        let mut streams = self.streams();
-        let rests = [streams.output.rest(), streams.errors.rest()];
-        if let Some(last) = &rests[1] {
-            streams.complaints.add(last);
+        // A kill may cut a line short, so that it names another record. `Watches::finish` deals with those.
+        if matches!(ending, Ending::Asked | Ending::Exited(_)) {
+            let rests = self.streams().writers.rests();
+            rests.iter().for_each(|(output, line)| self.line(*output, line));
+            let unfinished = self.streams().wire.ended();
+            self.record_all(unfinished);
         }
-        let is_orderly = matches!(ending, Ending::Asked | Ending::Exited(_));
-        let unfinished = if is_orderly { streams.wire.ended() } else { Vec::new() };
-        drop(streams);
-        rests.into_iter().flatten().for_each(|line| self.line(&line));
-        self.record_all(unfinished);
     }
 
-    /// Records a line, and the effect that it shows.
-    fn line(&self, line: &str) {
-        let printed = self.real.record(None, ProgramEvent::Printed { line: line.into() });
-        let effects = self.real.effects.as_ref();
-        let found =
-            effects.and_then(|it| it.in_line(line, |mention| self.worked_on(mention, line)));
-        if let Some(delivery) = found.filter(|_| self.is_alive()) {
-            self.record_effect(Some(printed), delivery);
+    /// Records a line, and the effects that it shows.
+    fn line(&self, output: Output, line: &str) {
+        if output == Output::Error {
+            self.streams().complaints.add(line);
         }
+        let printed =
+            self.real.record(None, ProgramEvent::Printed { line: shortened(line).into() });
+        self.track(Some(printed), |tracker, by| tracker.printed(by, line));
     }
 }
 
@@ -468,18 +437,13 @@ impl Observer for Watch {
         self.real.machines.runs(&self.real.node, self.start)
     }
 
-    fn printed(&self, output: Output, bytes: &[u8]) {
-        let mut streams = self.streams();
-        let lines = match output {
-            Output::Normal => streams.output.add(bytes),
-            Output::Error => {
-                let lines = streams.errors.add(bytes);
-                lines.iter().for_each(|line| streams.complaints.add(line));
-                lines
-            }
-        };
-        drop(streams);
-        lines.iter().for_each(|line| self.line(line));
+    fn printed(&self, by: Writer, output: Output, bytes: &[u8]) {
+        // All lines of one write count, even if a step kills the program on the first.
+        if !self.is_alive() {
+            return;
+        }
+        let lines = self.streams().writers.add(by, output, bytes);
+        lines.iter().for_each(|line| self.line(output, line));
     }
 
     fn connected(&self, connection: u64, to: &Address) {

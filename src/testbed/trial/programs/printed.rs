@@ -1,11 +1,57 @@
 //! Cuts a program's output into lines, and keeps the last ones that say why it failed.
 
-use std::{collections::VecDeque, fmt};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    fmt,
+};
+
+use retrial_kernel::{Output, Writer};
 
 use super::java::is_echo_of_options;
 
-/// The longest line that is kept. The rest of a longer one is left out.
+/// The most characters of a line that the history and messages keep. Effects are read from the whole line.
 const LONGEST: usize = 2_000;
+
+/// Returns as much of a line as is kept.
+pub fn shortened(line: &str) -> &str {
+    line.char_indices().nth(LONGEST).map_or(line, |(end, _)| &line[..end])
+}
+
+/// The unterminated lines of a program's threads.
+///
+/// `print("charged", order)` may be four writes, and other threads and processes print between them. So each thread has its
+/// own line on each stream. Only the rest of a flushed buffer belongs to the process, since any thread may flush it next.
+#[derive(Debug, Default)]
+pub struct Writers(BTreeMap<(Stream, Option<i32>), Lines>);
+
+/// A process, and whether the stream is standard error.
+type Stream = (i32, bool);
+
+impl Writers {
+    /// Takes the bytes of one write, and returns the lines that end in them.
+    pub fn add(&mut self, by: Writer, output: Output, bytes: &[u8]) -> Vec<String> {
+        let stream = (by.process, output == Output::Error);
+        let begun =
+            self.0.remove(&(stream, Some(by.thread))).or_else(|| self.0.remove(&(stream, None)));
+        let mut begun = begun.unwrap_or_default();
+        let lines = begun.add(bytes);
+        if !begun.0.is_empty() {
+            let is_flush = bytes.contains(&b'\n') && !self.0.contains_key(&(stream, None));
+            self.0.insert((stream, (!is_flush).then_some(by.thread)), begun);
+        }
+        lines
+    }
+
+    /// Returns the lines that have no end.
+    pub fn rests(&mut self) -> Vec<(Output, String)> {
+        let rests = std::mem::take(&mut self.0).into_iter().filter_map(
+            |(((_, is_error), _), mut begun)| {
+                Some((if is_error { Output::Error } else { Output::Normal }, begun.rest()?))
+            },
+        );
+        rests.collect()
+    }
+}
 
 /// The beginning of a line whose end was not printed yet.
 #[derive(Debug, Default)]
@@ -18,15 +64,14 @@ impl Lines {
         for byte in bytes {
             match byte {
                 b'\n' => lines.extend(self.rest()),
-                _ if self.0.len() < LONGEST => self.0.push(*byte),
-                _ => {}
+                _ => self.0.push(*byte),
             }
         }
         lines
     }
 
     /// Returns a last line without an end.
-    pub fn rest(&mut self) -> Option<String> {
+    fn rest(&mut self) -> Option<String> {
         let line = std::mem::take(&mut self.0);
         let line = String::from_utf8_lossy(&line).trim_end().to_owned();
         (!line.is_empty() && !is_echo_of_options(&line)).then_some(line)
@@ -60,7 +105,7 @@ impl Complaints {
         if self.last.len() == MOST_COMPLAINTS {
             self.last.pop_front();
         }
-        self.last.push_back(line.to_owned());
+        self.last.push_back(shortened(line).to_owned());
     }
 }
 
@@ -82,6 +127,23 @@ mod tests {
         let mut complaints = Complaints::default();
         printed.lines().for_each(|line| complaints.add(line));
         complaints.to_string()
+    }
+
+    #[test]
+    fn the_writes_of_threads_and_streams_do_not_mix() {
+        let mut writers = Writers::default();
+        let mut write = |process, thread, output, text: &str| {
+            writers.add(Writer { process, thread }, output, text.as_bytes()).join("|")
+        };
+        assert_eq!(write(1, 1, Output::Normal, "charged "), "");
+        assert_eq!(write(1, 2, Output::Normal, "charged "), "");
+        assert_eq!(write(3, 3, Output::Normal, "charged c\n"), "charged c");
+        assert_eq!(write(1, 1, Output::Error, "slow\n"), "slow");
+        assert_eq!(write(1, 1, Output::Normal, "a\n"), "charged a");
+        // Another thread flushes the rest of a buffer.
+        assert_eq!(write(3, 3, Output::Normal, "charged d\nchar"), "charged d");
+        assert_eq!(write(3, 4, Output::Normal, "ged e\n"), "charged e");
+        assert_eq!(writers.rests(), [(Output::Normal, "charged".to_owned())]);
     }
 
     #[test]

@@ -13,7 +13,7 @@ use std::{
 };
 
 use retrial_env::{Address, BoxFuture, Env, Stream};
-use retrial_kernel::{Ending, Observer, Output, Printed, Program, Warden};
+use retrial_kernel::{Ending, Observer, Output, Printed, Program, Warden, Writer};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 
 use super::{
@@ -228,7 +228,7 @@ impl<'a> Process<'a> {
             if let Some(bytes) = bytes.filter(|bytes| !bytes.is_empty()) {
                 self.printed.add(&bytes);
                 has_printed = true;
-                self.observer.printed(output, &bytes);
+                self.observer.printed(Writer::default(), output, &bytes);
             }
         }
         has_printed

@@ -85,6 +85,7 @@ pub(super) async fn drive(world: World, plan: Arc<Plan>, seed: u64, recorder: Re
     if let Some(error) = drive.auditor.written().misnamed_group() {
         drive.record(error);
     }
+    drive.watches.finish();
     if let Some(what) = &stuck {
         drive.record(TrialEvent::NoProgress { what: what.as_str().into() });
     }

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, io, sync::Arc, time::Duration};
 
 use rand_chacha::ChaCha8Rng;
+use retrial_effects::Call;
 use retrial_env::{Address, Env, Lock, Stream};
 use retrial_history::{NodeName, ProgramEvent};
 use retrial_plan::{Plan, RealServer, ServicePlan};
@@ -19,6 +20,9 @@ const LONGEST: usize = 1 << 20;
 /// The most headers of a request.
 const MOST_HEADERS: usize = 100;
 
+/// The lowest status with which a call is rejected.
+const FIRST_ERROR: u16 = 400;
+
 struct Service {
     name: NodeName,
     plan: ServicePlan,
@@ -31,7 +35,9 @@ struct Service {
 /// A request: `POST /charges`, and its body.
 struct Request {
     line: String,
-    body: String,
+    body: Vec<u8>,
+    /// True if the body is a URL-encoded form.
+    is_form: bool,
     /// The name of the call, by which the service knows it again.
     key: Option<String>,
     /// False if the client wants the connection to end after the answer.
@@ -104,15 +110,14 @@ impl Service {
         while let Some(request) = read_request(&mut stream, &mut bytes, key).await? {
             let fails = Chance::of(self.plan.fails).hits(&mut rng);
             let is_lost = Chance::of(self.plan.loses_answers).hits(&mut rng);
-            let has_worked = !fails && self.is_new(&request);
-            self.work(caller, &request, has_worked);
+            let status = if fails { 500 } else { self.plan.status };
+            self.work(caller, &request, status);
             // The work is done even if the caller does not live to see the answer.
             let takes = draw(&self.plan.takes, &mut rng).max(Duration::from_micros(1));
             env.clock.sleep_until(env.clock.now() + takes).await;
             if is_lost && !fails {
                 return Ok(());
             }
-            let status = if fails { 500 } else { self.plan.status };
             let answer = if fails { "" } else { self.plan.answer.as_str() };
             let head = format!(
                 "HTTP/1.1 {status} \r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n",
@@ -132,13 +137,20 @@ impl Service {
         request.key.as_ref().is_none_or(|key| known.insert(key.clone()))
     }
 
-    /// Records the call, behind the effect that it has. So a step that waits for the call finds the work done.
-    fn work(&self, caller: &str, request: &Request, has_worked: bool) {
-        let Request { line, body, .. } = request;
-        let effect = has_worked.then(|| self.watches.called(caller, &self.name, line, body));
+    /// Records the call after the effect that it has. So a step that waits for the call finds the work done.
+    fn work(&self, caller: &str, request: &Request, status: u16) {
+        let Request { line, body, is_form, .. } = request;
+        let call = Call { service: &self.name, line, body, is_form: *is_form };
+        let is_rejected = status >= FIRST_ERROR;
+        let has_worked = !is_rejected && self.is_new(request);
+        let effect = if is_rejected {
+            self.watches.rejected(caller, call, status)
+        } else {
+            has_worked.then(|| self.watches.called(caller, call)).flatten()
+        };
         let request = line.as_str().into();
         let called = ProgramEvent::Called { caller: caller.into(), request, has_worked };
-        self.machines.record(&self.name, effect.flatten(), called);
+        self.machines.record(&self.name, effect, called);
     }
 }
 
@@ -196,9 +208,10 @@ fn parse(bytes: &[u8], key: Option<&str>) -> io::Result<Option<(Request, usize)>
         rest.get(..length).map(|body| (body.to_vec(), length))
     };
     let Some((body, length)) = body else { return Ok(None) };
-    let body = String::from_utf8_lossy(&body).into_owned();
+    let is_form =
+        header(&request, "content-type").is_some_and(|it| it.contains("x-www-form-urlencoded"));
     let key = key.and_then(|name| header(&request, name));
-    Ok(Some((Request { line, body, key, goes_on }, head + length)))
+    Ok(Some((Request { line, body, is_form, key, goes_on }, head + length)))
 }
 
 /// Joins the chunks of a body, and returns it with its length on the wire; `None` if more bytes are needed.
@@ -230,14 +243,14 @@ mod tests {
             b"POST /charges HTTP/1.1\r\nContent-Length: 4\r\nConnection: close\r\n\r\nk17!GET";
         assert!(parse(&plain[..60], None).unwrap().is_none());
         let (request, length) = parse(plain, Some("content-length")).unwrap().unwrap();
-        assert_eq!((request.line.as_str(), request.body.as_str()), ("POST /charges", "k17!"));
+        assert_eq!((request.line.as_str(), &request.body[..]), ("POST /charges", &b"k17!"[..]));
         assert!(!request.goes_on);
         assert_eq!(request.key.as_deref(), Some("4"));
         assert_eq!(&plain[length..], b"GET");
         let chunked = b"POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n";
         assert!(parse(&chunked[..chunked.len() - 1], None).unwrap().is_none());
         let (request, length) = parse(chunked, None).unwrap().unwrap();
-        assert_eq!((request.body.as_str(), length), ("abcde", chunked.len()));
+        assert_eq!((&request.body[..], length), (&b"abcde"[..], chunked.len()));
         assert!(parse(b"\x16\x03\x01 no HTTP\r\n\r\n", None).is_err());
     }
 }

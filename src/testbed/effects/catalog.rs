@@ -1,0 +1,194 @@
+//! The index of a group's records: which record has which word in which field.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use bytes::Bytes;
+use rustc_hash::FxHashMap as HashMap;
+
+use crate::pattern::Mention;
+use crate::words::{KEY, Kind, Word, binary_numbers, name, words};
+
+/// The number of a record in a catalog. Redeliveries, resent records and copies in retry topics have the same number.
+pub(crate) type Work = usize;
+
+/// One field of the records of one topic.
+pub(crate) struct Field {
+    pub topic: usize,
+    path: Vec<String>,
+    /// The number of records that have it, and the last of them.
+    records: usize,
+    last: Option<Work>,
+    /// Whether two records have the same code in it, and whether two have the same other word. These are kept apart, so
+    /// that two malformed records do not spoil a field of ids.
+    repeats_code: bool,
+    repeats_other: bool,
+}
+
+impl Field {
+    /// True if no two records have the same word of this kind in it.
+    pub fn is_unique(&self, kind: Kind) -> bool {
+        !if kind == Kind::Code { self.repeats_code } else { self.repeats_other }
+    }
+
+    pub fn is_key(&self) -> bool {
+        self.path == [KEY]
+    }
+}
+
+/// The fields of one topic's records.
+#[derive(Default)]
+pub(crate) struct Topic {
+    /// The names that mean a record's id: `id`, and `order` and `orderid` for the topic `orders`.
+    pub id_names: Vec<String>,
+    records: usize,
+    /// By path and position.
+    fields: HashMap<(Vec<String>, String), usize>,
+    /// By the joined names of the path, so that `customer.id` is `customer_id`.
+    by_path: HashMap<String, Vec<usize>>,
+    by_last_name: HashMap<String, Vec<usize>>,
+}
+
+impl Topic {
+    /// Returns the fields that a word of an effect is a copy of, going by the names under which it stands.
+    pub fn fields_called(&self, label: &[String]) -> &[usize] {
+        let by_path = (0..label.len()).find_map(|outer| self.by_path.get(&label[outer..].concat()));
+        by_path.map_or_else(
+            || label.last().map_or(&[][..], |last| self.fields_named(last)),
+            Vec::as_slice,
+        )
+    }
+
+    /// Returns the fields with this name at any depth.
+    pub fn fields_named(&self, name: &str) -> &[usize] {
+        self.by_last_name.get(name).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the top-level fields whose name says that they are the id.
+    pub fn id_fields(&self) -> Vec<usize> {
+        self.id_names.iter().filter_map(|name| self.by_path.get(name)).flatten().copied().collect()
+    }
+
+    /// True if more than half of the records have the field.
+    pub fn is_usual(&self, field: &Field) -> bool {
+        2 * field.records > self.records
+    }
+}
+
+/// The first record that has a word in a field.
+#[derive(Clone, Copy)]
+pub(crate) struct Entry {
+    pub field: usize,
+    pub work: Work,
+}
+
+#[derive(Default)]
+pub(crate) struct Catalog {
+    topic_names: Vec<Arc<str>>,
+    pub topics: Vec<Topic>,
+    pub fields: Vec<Field>,
+    by_word: HashMap<String, Vec<Entry>>,
+    by_value: HashMap<Bytes, BTreeSet<Work>>,
+    /// The key and the value of each record.
+    contents: Vec<[Bytes; 2]>,
+}
+
+impl Catalog {
+    /// Adds a record that the catalog does not have yet.
+    pub fn add(&mut self, topic: &Arc<str>, key: &[u8], value: &[u8]) -> Work {
+        let work = self.contents.len();
+        // The copies let go of the fetch response around the record.
+        let value = Bytes::copy_from_slice(value);
+        self.contents.push([Bytes::copy_from_slice(key), value.clone()]);
+        self.add_value(&value, work);
+        let topic = self.topic(topic);
+        self.topics[topic].records += 1;
+        let mut numbers = 0;
+        for word in self.words_of(work) {
+            let (path, position) = match word.kind {
+                _ if word.is_first => (word.path.clone(), String::new()),
+                Kind::Code => (word.path.clone(), word.shape()),
+                Kind::Number if word.is_adjacent => (word.label(), String::new()),
+                Kind::Number => (word.path.clone(), numbers.to_string()),
+                Kind::Plain => continue,
+            };
+            // The columns of CSV have no names, so they are counted.
+            let is_column = word.is_first && word.path.is_empty() && !word.is_in_list;
+            let position = if is_column { numbers.to_string() } else { position };
+            numbers +=
+                usize::from(word.path.is_empty() && (is_column || word.kind == Kind::Number));
+            let field = self.field(topic, path, position);
+            self.add_word(word, Entry { field, work });
+        }
+        work
+    }
+
+    /// Notes that a copy of a record has this value.
+    pub fn add_value(&mut self, value: &Bytes, work: Work) {
+        self.by_value.entry(value.slice_ref(value.trim_ascii())).or_default().insert(work);
+    }
+
+    pub fn words_of(&self, work: Work) -> Vec<Word> {
+        let [key, value] = &self.contents[work];
+        [words(key, Some(KEY)), words(value, None), binary_numbers(value)].concat()
+    }
+
+    pub fn entries(&self, word: &str) -> &[Entry] {
+        self.by_word.get(word).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the record that has this value, if only one has it.
+    pub fn with_value(&self, value: &[u8]) -> Option<Work> {
+        self.by_value.get(value.trim_ascii()).filter(|all| all.len() == 1)?.first().copied()
+    }
+
+    /// Returns the fields that are not unique and have the only word of an effect, if that word could be anything.
+    pub fn repeating_fields(&self, mention: &Mention) -> BTreeSet<usize> {
+        let [word] = &mention.words()[..] else { return BTreeSet::new() };
+        let fields = self.entries(&word.text).iter().map(|entry| entry.field);
+        let is_bare = word.kind != Kind::Code && word.path.is_empty();
+        fields.filter(|field| is_bare && !self.fields[*field].is_unique(word.kind)).collect()
+    }
+
+    fn topic(&mut self, topic: &Arc<str>) -> usize {
+        self.topic_names.iter().position(|known| known == topic).unwrap_or_else(|| {
+            let plural = name(topic);
+            let singular = plural.strip_suffix('s').unwrap_or(&plural);
+            let id_names = vec!["id".to_owned(), singular.to_owned(), format!("{singular}id")];
+            self.topic_names.push(Arc::clone(topic));
+            self.topics.push(Topic { id_names, ..Topic::default() });
+            self.topics.len() - 1
+        })
+    }
+
+    fn field(&mut self, topic: usize, path: Vec<String>, position: String) -> usize {
+        let Topic { fields, by_path, by_last_name, .. } = &mut self.topics[topic];
+        *fields.entry((path, position)).or_insert_with_key(|(path, _)| {
+            let number = self.fields.len();
+            if let Some(last) = path.last() {
+                by_path.entry(path.concat()).or_default().push(number);
+                by_last_name.entry(last.clone()).or_default().push(number);
+            }
+            self.fields.push(Field {
+                topic,
+                path: path.clone(),
+                records: 0,
+                last: None,
+                repeats_code: false,
+                repeats_other: false,
+            });
+            number
+        })
+    }
+
+    fn add_word(&mut self, word: Word, entry: Entry) {
+        let field = &mut self.fields[entry.field];
+        field.records += usize::from(field.last.replace(entry.work) != Some(entry.work));
+        let entries = self.by_word.entry(word.text).or_default();
+        match entries.iter().find(|known| known.field == entry.field) {
+            None => entries.push(entry),
+            Some(known) if known.work == entry.work => {}
+            Some(_) if word.kind == Kind::Code => field.repeats_code = true,
+            Some(_) => field.repeats_other = true,
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! Matches lines and calls with the patterns of a scenario.
+
+use regex::Regex;
+use retrial_types::Offset;
+
+use crate::words::{KEY, Word, words};
+
+/// The placeholders and their expressions.
+const PLACEHOLDERS: [(&str, &str); 8] = [
+    ("*", ".*?"),
+    ("record", ".+?"),
+    ("records", ".*?"),
+    ("key", r"[^\s,;]+?"),
+    ("value", ".+?"),
+    ("topic", r"[\w.-]+"),
+    ("partition", "[0-9]+"),
+    ("offset", "[0-9]+"),
+];
+
+/// The part of an effect that names records.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct Mention {
+    pub key: Vec<u8>,
+    pub texts: Vec<Vec<u8>>,
+    pub place: Option<Place>,
+    /// True if the scenario says that it is a list of ids.
+    pub is_list: bool,
+}
+
+/// The place of a record, as far as an effect gives it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Place {
+    pub topic: Option<String>,
+    pub partition: Option<i32>,
+    pub offset: Offset,
+}
+
+impl Place {
+    /// Reads `orders-0@17`.
+    pub fn read(word: &str) -> Option<Place> {
+        let (partition, offset) = word.split_once('@')?;
+        let (topic, partition) = partition.rsplit_once('-')?;
+        Some(Place {
+            topic: Some(topic.to_owned()),
+            partition: Some(partition.parse().ok()?),
+            offset: Offset(offset.parse().ok()?),
+        })
+    }
+}
+
+impl Mention {
+    pub fn words(&self) -> Vec<Word> {
+        let texts = self.texts.iter().flat_map(|text| words(text, None));
+        words(&self.key, Some(KEY)).into_iter().chain(texts).collect()
+    }
+
+    /// True if the pattern has no placeholder that names a record.
+    pub fn is_empty(&self) -> bool {
+        self.key.is_empty() && self.texts.is_empty() && self.place.is_none()
+    }
+
+    /// True for the effect of a batch without records: `[]`.
+    pub fn is_empty_batch(&self) -> bool {
+        let has_list =
+            self.is_list || self.texts.iter().any(|text| text.windows(2).any(|it| it == b"[]"));
+        has_list && self.place.is_none() && self.words().is_empty()
+    }
+
+    /// True if it gives only the ends of a batch: `order-3..order-7`.
+    pub fn has_range(&self) -> bool {
+        let is_range = |it: &[u8]| {
+            it[0].is_ascii_digit() && &it[1..3] == b".." && it[3].is_ascii_alphanumeric()
+        };
+        self.texts.iter().any(|text| text.windows(4).any(is_range))
+    }
+}
+
+/// The pattern of a line or of a path.
+pub(crate) struct Pattern {
+    whole: Regex,
+    anywhere: Regex,
+    /// The text before the first placeholder.
+    start: String,
+    /// The placeholder of each capture.
+    names: Vec<&'static str>,
+}
+
+impl Pattern {
+    /// Reads the pattern of a line.
+    pub fn of_line(text: &str) -> Result<Self, regex::Error> {
+        Pattern::new(text.trim(), ".")
+    }
+
+    /// Reads the pattern of a path, in which a placeholder stands for one segment at most.
+    pub fn of_path(text: &str) -> Result<Self, regex::Error> {
+        Pattern::new(text.trim_end_matches('/'), "[^/]")
+    }
+
+    fn new(text: &str, any: &str) -> Result<Self, regex::Error> {
+        let mut expression = String::new();
+        let mut names = Vec::new();
+        let mut rest = text;
+        while let Some(letter) = rest.chars().next() {
+            let placeholder = PLACEHOLDERS.iter().find_map(|(name, meaning)| {
+                Some((*name, meaning, rest.strip_prefix(&format!("{{{name}}}"))?))
+            });
+            if let Some((name, meaning, after)) = placeholder {
+                let meaning = meaning
+                    .strip_prefix('.')
+                    .map_or_else(|| (*meaning).to_owned(), |count| format!("{any}{count}"));
+                expression += &format!("({meaning})");
+                names.push(name);
+                rest = after;
+            } else {
+                expression += &regex::escape(letter.encode_utf8(&mut [0; 4]));
+                rest = &rest[letter.len_utf8()..];
+            }
+        }
+        Ok(Pattern {
+            whole: Regex::new(&format!("^{expression}$"))?,
+            anywhere: Regex::new(&expression)?,
+            start: text.split('{').next().unwrap_or_default().to_owned(),
+            names,
+        })
+    }
+
+    /// Returns the text of the placeholders if the whole text matches.
+    pub fn read(&self, text: &str) -> Option<Mention> {
+        let found = self.whole.captures(text)?;
+        let mut mention = Mention::default();
+        let (mut topic, mut partition, mut offset) = (None, None, None);
+        for (name, text) in self.names.iter().zip(found.iter().skip(1)) {
+            let text = text?.as_str();
+            match *name {
+                "*" => {}
+                "topic" => topic = Some(text.to_owned()),
+                "partition" => partition = Some(text.parse().ok()?),
+                "offset" => offset = Some(Offset(text.parse().ok()?)),
+                "key" => mention.key = text.into(),
+                _ => mention.texts.push(text.into()),
+            }
+            mention.is_list |= *name == "records";
+        }
+        mention.place = offset.map(|offset| Place { topic, partition, offset });
+        Some(mention)
+    }
+
+    /// True if the line begins twice, because the beginning of another line was never ended.
+    pub fn begins_twice(&self, line: &str) -> bool {
+        !self.start.is_empty()
+            && line.strip_prefix(&self.start).is_some_and(|rest| rest.starts_with(&self.start))
+    }
+
+    /// True if an unterminated line is the beginning of a match: it matches, or it ends before the first placeholder.
+    pub fn may_go_on(&self, line: &str) -> bool {
+        line == self.start.trim_end() || self.whole.is_match(line)
+    }
+
+    /// True if a part of the text matches.
+    pub fn matches_part(&self, text: &str) -> bool {
+        self.anywhere.is_match(text)
+    }
+}
+
+/// Decodes a path, a query or a form.
+pub(crate) fn url_decoded(text: &[u8]) -> Vec<u8> {
+    let mut decoded = Vec::new();
+    let mut rest = text;
+    while let Some((byte, after)) = rest.split_first() {
+        let digits = after
+            .get(..2)
+            .filter(|digits| *byte == b'%' && digits.iter().all(u8::is_ascii_hexdigit));
+        let escaped =
+            digits.and_then(|digits| u8::from_str_radix(str::from_utf8(digits).ok()?, 16).ok());
+        decoded.push(escaped.unwrap_or(if *byte == b'+' { b' ' } else { *byte }));
+        rest = &after[if escaped.is_some() { 2 } else { 0 }..];
+    }
+    decoded
+}

@@ -1,0 +1,178 @@
+//! Which machine has received which record, and at which places.
+//!
+//! A record may be at several places: twice in its log, or in a retry topic. An effect belongs to the earliest of them that
+//! the process has not dealt with yet.
+
+use std::collections::BTreeSet;
+
+use retrial_history::{Delivery, NodeName};
+use retrial_types::Offset;
+use rustc_hash::FxHashMap as HashMap;
+
+use crate::catalog::Work;
+use crate::pattern::{Mention, Place};
+use crate::rule::Doubt;
+
+/// One start of a program.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Process {
+    /// The machine on which it runs.
+    pub machine: NodeName,
+    /// The number of the start.
+    pub start: u32,
+}
+
+/// The last time that a machine received a record at one place.
+struct Receipt {
+    delivery: Delivery,
+    start: u32,
+    /// The effects that it has shown since.
+    shown: BTreeSet<usize>,
+    is_forwarded: bool,
+}
+
+/// The receipts of one record on one machine.
+struct Held {
+    /// The time of the first one.
+    since: usize,
+    times: usize,
+    receipts: Vec<Receipt>,
+}
+
+#[derive(Default)]
+struct OfMachine {
+    by_work: HashMap<Work, Held>,
+    by_offset: HashMap<Offset, Vec<(Work, Delivery)>>,
+}
+
+#[derive(Default)]
+pub(crate) struct Receipts {
+    machines: HashMap<NodeName, OfMachine>,
+    time: usize,
+}
+
+impl Receipts {
+    /// Returns the number of receipts so far, which serves as their time.
+    pub fn time(&self) -> usize {
+        self.time
+    }
+
+    pub fn add(&mut self, by: &Process, work: Work, delivery: &Delivery) {
+        self.time += 1;
+        let machine = self.machines.entry(by.machine.clone()).or_default();
+        let held = machine.by_work.entry(work).or_insert(Held {
+            since: self.time,
+            times: 0,
+            receipts: Vec::new(),
+        });
+        held.times += 1;
+        held.receipts.retain(|earlier| earlier.delivery != *delivery);
+        held.receipts.push(Receipt {
+            delivery: delivery.clone(),
+            start: by.start,
+            shown: BTreeSet::new(),
+            is_forwarded: false,
+        });
+        // After a truncation another record has the place.
+        let places = machine.by_offset.entry(delivery.offset).or_default();
+        places.retain(|(_, earlier)| earlier.partition != delivery.partition);
+        places.push((work, delivery.clone()));
+    }
+
+    /// True if the machine had received the record at that time. An earlier process counts: it may have stored the record.
+    pub fn had(&self, machine: &NodeName, work: Work, time: usize) -> bool {
+        self.held(machine, work).is_some_and(|held| held.since <= time)
+    }
+
+    /// Returns how often the machine has received the record.
+    pub fn times(&self, by: &Process, work: Work) -> usize {
+        self.held(&by.machine, work).map_or(0, |held| held.times)
+    }
+
+    /// Returns the places of a record in the order in which further effects belong to them.
+    pub fn next_of(&self, by: &Process, work: Work, effect: Option<usize>) -> Vec<Delivery> {
+        let receipts = self.held(&by.machine, work).into_iter().flat_map(|held| &held.receipts);
+        let (open, done): (Vec<&Receipt>, Vec<&Receipt>) = receipts.partition(|it| {
+            it.start == by.start
+                && !it.is_forwarded
+                && effect.is_none_or(|effect| !it.shown.contains(&effect))
+        });
+        open.into_iter().chain(done.into_iter().rev()).map(|it| it.delivery.clone()).collect()
+    }
+
+    /// Notes an effect of the record at this place.
+    pub fn show(&mut self, by: &Process, work: Work, of: &Delivery, effect: usize) {
+        let held = self.machines.get_mut(&by.machine).and_then(|it| it.by_work.get_mut(&work));
+        for receipt in held.into_iter().flat_map(|held| &mut held.receipts) {
+            if receipt.delivery == *of {
+                receipt.shown.insert(effect);
+            }
+        }
+    }
+
+    /// Notes that the work goes on with a copy of the record at this place.
+    pub fn pass_on(&mut self, work: Work, of: &Delivery) {
+        let held = self.machines.values_mut().filter_map(|it| it.by_work.get_mut(&work));
+        for receipt in held.flat_map(|held| &mut held.receipts) {
+            receipt.is_forwarded |= receipt.delivery == *of;
+        }
+    }
+
+    pub fn work_of(&self, by: &Process, of: &Delivery) -> Option<Work> {
+        self.at(by, of.offset).find(|(_, delivery)| delivery == of).map(|(work, _)| *work)
+    }
+
+    /// Returns the received records whose places a mention has.
+    pub fn at_places(
+        &self,
+        by: &Process,
+        mention: &Mention,
+    ) -> Result<Vec<(Work, Delivery)>, Doubt> {
+        if let Some(place) = &mention.place {
+            let found: Vec<_> = self.at_place(by, place).collect();
+            // An offset without its partition may need the rest of the line.
+            return match found.len() {
+                0 => Err(Doubt::NoRecord),
+                1 => Ok(found),
+                _ if mention.texts.is_empty() && mention.key.is_empty() => Err(Doubt::Ambiguous),
+                _ => Ok(Vec::new()),
+            };
+        }
+        let mut found = Vec::new();
+        let mut columns = BTreeSet::new();
+        for word in mention.words() {
+            let one = Place::read(&word.text).and_then(|place| self.at_place(by, &place).next());
+            columns.extend(one.is_some().then(|| word.column()));
+            found.extend(one);
+        }
+        // A line may give both places of a record that is retried.
+        found.dedup_by(|(work, one), (other_work, other)| {
+            work == other_work && one.partition != other.partition
+        });
+        if found.len() > 1 && columns.len() > 1 && !mention.is_list {
+            Err(Doubt::Ambiguous)
+        } else {
+            Ok(found)
+        }
+    }
+
+    fn at_place(&self, by: &Process, place: &Place) -> impl Iterator<Item = (Work, Delivery)> {
+        let fits = |(_, Delivery { partition, .. }): &&(Work, Delivery)| {
+            place.topic.as_ref().is_none_or(|topic| topic == partition.topic.as_str())
+                && place.partition.is_none_or(|number| number == partition.partition)
+        };
+        self.at(by, place.offset).filter(fits).cloned()
+    }
+
+    fn held(&self, machine: &NodeName, work: Work) -> Option<&Held> {
+        self.machines.get(machine)?.by_work.get(&work)
+    }
+
+    fn at(&self, by: &Process, offset: Offset) -> impl Iterator<Item = &(Work, Delivery)> {
+        self.machines
+            .get(&by.machine)
+            .and_then(|it| it.by_offset.get(&offset))
+            .into_iter()
+            .flatten()
+    }
+}

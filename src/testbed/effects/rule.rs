@@ -1,0 +1,304 @@
+//! Decides which records the words of an effect name.
+//!
+//! Words count in this order, and the first kind that names a record decides:
+//! 1. codes (`order-3`), and other words that stand under the name of the id (`"id": 3`);
+//! 2. a record's whole value;
+//! 3. words under the name of another unique field, if the records have no field that is named like an id;
+//! 4. a word without a name, if the effect has nothing but words of that record.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::catalog::{Catalog, Entry, Topic, Work};
+use crate::pattern::Mention;
+use crate::words::{Kind, Word, is_joiner, kind, name, words};
+
+/// The most parts of a word among which an id is looked for.
+const MOST_PARTS: usize = 16;
+
+/// Why an effect cannot be attributed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Doubt {
+    /// It has the id of no received record.
+    NoRecord,
+    /// It can be read in several ways.
+    Ambiguous,
+}
+
+/// The records that an effect names, each with the number of times.
+pub(crate) type Named = BTreeMap<Work, usize>;
+
+/// How much a word says about a record.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Evidence {
+    Id,
+    OtherField,
+}
+
+/// A word of an effect that a unique field of a record has.
+struct Hit<'w> {
+    word: &'w Word,
+    entry: Entry,
+    evidence: Evidence,
+}
+
+/// One lookup in a catalog.
+pub(crate) struct Lookup<'c> {
+    pub catalog: &'c Catalog,
+    /// The scenario's name for the field with the id.
+    pub id: Option<&'c str>,
+    /// True for the records that the machine had received at the time of the effect.
+    pub is_received: &'c dyn Fn(Work) -> bool,
+}
+
+impl Lookup<'_> {
+    pub fn named(&self, mention: &Mention) -> Result<Named, Doubt> {
+        let all = mention.words();
+        let is_array = !all.is_empty() && all.iter().all(|it| it.is_in_list && it.path.is_empty());
+        let is_list = mention.is_list || is_array;
+        let mut words: Vec<Word> = all.iter().flat_map(|word| self.known_parts(word)).collect();
+        if is_list {
+            words.iter_mut().for_each(|word| (word.after, word.is_adjacent) = (None, false));
+        }
+        if let Some(id) = self.id {
+            let is_id =
+                |word: &Word| word.path.iter().chain(&word.after).any(|it| is_called(word, it, id));
+            if words.iter().any(is_id) {
+                words.retain(is_id);
+            } else if self.catalog.topics.iter().all(|topic| topic.fields_named(id).is_empty()) {
+                return Err(Doubt::NoRecord);
+            }
+        }
+        let hits: Vec<Hit<'_>> = words.iter().flat_map(|word| self.hits(word, is_list)).collect();
+        let by = |evidence| {
+            let hits: Vec<&Hit<'_>> = hits.iter().filter(|hit| hit.evidence == evidence).collect();
+            self.agreed(&hits, &words, mention.is_list)
+        };
+        let by_id = by(Evidence::Id);
+        if by_id.is_ok() {
+            return by_id;
+        }
+        let values = mention.texts.iter().filter(|text| !is_one_word(text));
+        let mut works = values.filter_map(|text| self.catalog.with_value(text));
+        if let Some(work) = works.find(|work| (self.is_received)(*work)) {
+            return Ok(Named::from([(work, 1)]));
+        }
+        match by_id {
+            Err(Doubt::NoRecord) => match by(Evidence::OtherField) {
+                Err(Doubt::NoRecord) => self.alone(&words),
+                other => other,
+            },
+            other => other,
+        }
+    }
+
+    fn entries(&self, word: &str) -> impl Iterator<Item = Entry> {
+        self.catalog.entries(word).iter().copied().filter(|entry| (self.is_received)(entry.work))
+    }
+
+    fn topic(&self, entry: Entry) -> &Topic {
+        &self.catalog.topics[self.catalog.fields[entry.field].topic]
+    }
+
+    fn is_unique(&self, field: usize, word: &Word) -> bool {
+        self.catalog.fields[field].is_unique(word.kind)
+    }
+
+    /// Returns the fields that the scenario or their own names call the id.
+    fn id_fields(&self, topic: &Topic) -> Vec<usize> {
+        match self.id.map(|id| topic.fields_named(id)) {
+            Some(fields @ [_, ..]) => fields.to_vec(),
+            _ => topic.id_fields(),
+        }
+    }
+
+    /// False if the scenario names another field of these records as their id.
+    fn may_be_id(&self, entry: Entry) -> bool {
+        let named = self.id.map_or(&[][..], |id| self.topic(entry).fields_named(id));
+        named.is_empty() || named.contains(&entry.field)
+    }
+
+    /// Returns the word, or else the longest code in it that a record has: `order-3` in `invoice-order-3.pdf`. A number at
+    /// its end stands under the part before it.
+    fn known_parts(&self, word: &Word) -> Vec<Word> {
+        if word.kind != Kind::Code || self.entries(&word.text).next().is_some() {
+            return vec![word.clone()];
+        }
+        let joints = word.text.match_indices(is_joiner).map(|(at, _)| at).take(MOST_PARTS);
+        let ends: Vec<usize> = joints.chain([word.text.len()]).collect();
+        let starts = [0].into_iter().chain(ends.iter().map(|end| end + 1));
+        let parts =
+            starts.flat_map(|start| ends.iter().filter_map(move |end| word.text.get(start..*end)));
+        let known =
+            parts.filter(|part| kind(part) == Kind::Code && self.entries(part).next().is_some());
+        if let Some(part) = known.max_by_key(|part| part.len()) {
+            return vec![Word { text: part.to_owned(), ..word.clone() }];
+        }
+        match word.text.rsplit_once(['-', '_']) {
+            Some((label, number)) if kind(label) == Kind::Plain && kind(number) == Kind::Number => {
+                let after = Some(name(label));
+                vec![Word {
+                    text: number.to_owned(),
+                    kind: Kind::Number,
+                    after,
+                    is_adjacent: true,
+                    ..word.clone()
+                }]
+            }
+            _ => vec![word.clone()],
+        }
+    }
+
+    fn hits<'w>(&self, word: &'w Word, is_list: bool) -> Vec<Hit<'w>> {
+        let mut entries: Vec<Entry> =
+            self.entries(&word.text).filter(|it| self.may_be_id(*it)).collect();
+        if word.kind != Kind::Code {
+            let unique = entries.into_iter().filter(|entry| self.is_unique(entry.field, word));
+            let hits = unique.filter_map(|entry| {
+                Some(Hit { word, entry, evidence: self.evidence(word, entry, is_list)? })
+            });
+            return hits.collect();
+        }
+        // One record may refer to another: {"id": "order-3", "replaces": "order-2"}.
+        narrow(&mut entries, |it| self.topic(*it).fields_called(&word.path).contains(&it.field));
+        narrow(&mut entries, |it| self.id_fields(self.topic(*it)).contains(&it.field));
+        let unique = entries.iter().find(|entry| self.is_unique(entry.field, word)).copied();
+        entries.retain(|it| {
+            unique.is_some_and(|one| self.is_unique(it.field, word) || it.work != one.work)
+        });
+        entries.into_iter().map(|entry| Hit { word, entry, evidence: Evidence::Id }).collect()
+    }
+
+    /// Returns what it means that a number or a plain word equals a unique field; `None` if it may be chance.
+    fn evidence(&self, word: &Word, entry: Entry, is_list: bool) -> Option<Evidence> {
+        let topic = self.topic(entry);
+        let ids = self.id_fields(topic);
+        let label = word.label();
+        let is_named = |name: &str| label.last().is_some_and(|last| is_called(word, last, name));
+        let same = topic.fields_called(&label);
+        let is_declared = self.id.is_some_and(is_named);
+        let is_meant = if same.is_empty() || (is_declared && !same.contains(&entry.field)) {
+            let says_id = is_declared
+                || topic.id_names.iter().any(|name| is_named(name))
+                || (is_list && label.is_empty());
+            let field = &self.catalog.fields[entry.field];
+            says_id && (ids.contains(&entry.field) || (ids.is_empty() && topic.is_usual(field)))
+        } else {
+            same.contains(&entry.field)
+        };
+        if is_meant && ids.contains(&entry.field) {
+            Some(Evidence::Id)
+        } else {
+            let has_id = ids.iter().any(|id| self.is_unique(*id, word));
+            (is_meant && !has_id).then_some(Evidence::OtherField)
+        }
+    }
+
+    /// Returns the records on which the hits agree. A batch is several words under one name that one field has.
+    fn agreed(&self, hits: &[&Hit<'_>], words: &[Word], is_list: bool) -> Result<Named, Doubt> {
+        let mut by_word: BTreeMap<(&str, &[String]), Work> = BTreeMap::new();
+        let mut readings: BTreeMap<(Vec<String>, usize), Named> = BTreeMap::new();
+        for Hit { word, entry, .. } in hits {
+            if *by_word.entry((&word.text, &word.path)).or_insert(entry.work) != entry.work {
+                return Err(Doubt::Ambiguous);
+            }
+            *readings
+                .entry((word.column(), entry.field))
+                .or_default()
+                .entry(entry.work)
+                .or_default() += 1;
+        }
+        let largest = readings.iter().max_by_key(|(_, named)| named.len());
+        let ((name, field), _) = largest.ok_or(Doubt::NoRecord)?;
+        // A batch may have records of several topics.
+        let topic = |field: &usize| self.catalog.fields[*field].topic;
+        let batch = readings.iter().filter(|((other_name, other), _)| {
+            other_name == name && (other == field || topic(other) != topic(field))
+        });
+        let mut named: Named = batch.flat_map(|(_, named)| named.clone()).collect();
+        let of_codes =
+            hits.iter().any(|hit| hit.word.kind == Kind::Code && hit.entry.field == *field);
+        for word in words.iter().filter(|word| word.kind != Kind::Code) {
+            let entry = self.entries(&word.text).find(|entry| entry.field == *field);
+            let is_beside = word.column() == *name;
+            if of_codes {
+                // A hexadecimal id may happen to have no letter.
+                if let Some(entry) = entry.filter(|_| is_beside && self.is_unique(*field, word)) {
+                    named.entry(entry.work).or_insert(1);
+                }
+            } else if word.kind == Kind::Number {
+                // A list with another number is no list of ids, and a number without a name may continue a batch.
+                let is_stray =
+                    is_beside && word.is_in_list && !hits.iter().any(|hit| hit.word == word);
+                let is_nameless = !word.is_adjacent && (word.path.is_empty() || !word.is_first);
+                if is_stray
+                    || (is_nameless && entry.is_some_and(|it| !named.contains_key(&it.work)))
+                {
+                    return Err(Doubt::Ambiguous);
+                }
+            }
+        }
+        if readings.values().flat_map(Named::keys).any(|work| !named.contains_key(work)) {
+            return Err(Doubt::Ambiguous);
+        }
+        if !is_list {
+            self.discount_echoes(&mut named, hits);
+        }
+        Ok(named)
+    }
+
+    /// Counts a record once if the effect repeats its id no more often than the record itself, as in its key and value.
+    fn discount_echoes(&self, named: &mut Named, hits: &[&Hit<'_>]) {
+        for (work, times) in named.iter_mut().filter(|(_, times)| **times > 1) {
+            let is_id = |word: &&Word| {
+                hits.iter().any(|hit| hit.entry.work == *work && hit.word.text == word.text)
+            };
+            if *times <= self.catalog.words_of(*work).iter().filter(is_id).count() {
+                *times = 1;
+            }
+        }
+    }
+
+    /// Returns the record that a number or a plain word without a name identifies, if all other words are the record's too.
+    fn alone(&self, words: &[Word]) -> Result<Named, Doubt> {
+        let mut works = BTreeSet::new();
+        for word in words.iter().filter(|word| word.path.is_empty()) {
+            for entry in self
+                .entries(&word.text)
+                .filter(|it| self.is_unique(it.field, word) && self.may_be_id(*it))
+            {
+                let (topic, field) = (self.topic(entry), &self.catalog.fields[entry.field]);
+                let ids = self.id_fields(topic);
+                if ids.contains(&entry.field)
+                    || field.is_key()
+                    || (ids.is_empty() && topic.is_usual(field))
+                {
+                    works.insert(entry.work);
+                }
+            }
+        }
+        let work = works.pop_first().ok_or(Doubt::NoRecord)?;
+        let own = if words.len() > 1 { self.catalog.words_of(work) } else { words.to_vec() };
+        let is_own = |word: &Word| own.iter().any(|it| it.text == word.text);
+        if !works.is_empty() || !words.iter().all(is_own) {
+            return Err(Doubt::Ambiguous);
+        }
+        Ok(Named::from([(work, 1)]))
+    }
+}
+
+/// A value of one word is no better evidence than that word.
+fn is_one_word(text: &[u8]) -> bool {
+    matches!(&words(text, None)[..], [word] if word.text.as_bytes() == text.trim_ascii())
+}
+
+/// True if `label` is `name`, or its plural above a list.
+fn is_called(word: &Word, label: &str, name: &str) -> bool {
+    label == name || (word.is_in_list && label.strip_suffix('s') == Some(name))
+}
+
+/// Keeps only the preferred entries, if there are any.
+fn narrow(entries: &mut Vec<Entry>, is_preferred: impl Fn(&Entry) -> bool) {
+    if entries.iter().any(&is_preferred) {
+        entries.retain(is_preferred);
+    }
+}

@@ -1,0 +1,421 @@
+//! Tests of the rule, with a tracker that gets records and effects as a trial would give them.
+
+use retrial_history::{Delivery, ProgramEvent, RecordId};
+use retrial_plan::{EffectPlan, TextTemplate, Visible};
+use retrial_types::{Offset, TopicPartition};
+
+use crate::{Call, Process, Tracker};
+
+const UNKNOWN: &str = "unknown";
+const ORDER: &str = r#"{"id": {i}, "quantity": 2, "version": 1}"#;
+
+fn effect(visible: Visible) -> EffectPlan {
+    EffectPlan { visible, id: None, is_alternative: false }
+}
+
+fn line(pattern: &str) -> EffectPlan {
+    effect(Visible::Line(pattern.to_owned()))
+}
+
+fn topic(name: &str) -> EffectPlan {
+    effect(Visible::Topic(name.to_owned()))
+}
+
+fn member(number: u32) -> Process {
+    Process { machine: format!("billing/{number}").into(), start: 1 }
+}
+
+fn id(producer: &str, number: u64) -> RecordId {
+    RecordId { producer: producer.into(), number, attempt: 1 }
+}
+
+fn at(topic: &str, offset: u64, record: RecordId) -> Delivery {
+    Delivery {
+        partition: TopicPartition::new(topic, 0),
+        offset: Offset(offset as i64),
+        record: Some(record),
+    }
+}
+
+/// Returns the events in short. An effect is the offset of its record, with the topic unless that is `orders`.
+fn short(events: impl IntoIterator<Item = ProgramEvent>) -> String {
+    let place = |of: &Delivery| {
+        format!("{}{}", of.partition.topic.as_str().replace("orders", ""), of.offset)
+    };
+    let all = events.into_iter().filter_map(|event| match event {
+        ProgramEvent::Observed { of, .. } => Some(place(&of)),
+        ProgramEvent::Forwarded { of, copy } => Some(format!("{}>{copy}", place(&of))),
+        ProgramEvent::ProcessingFailed { offset, error, .. } => Some(format!("{offset}: {error}")),
+        ProgramEvent::Uncertain { .. } => Some(UNKNOWN.to_owned()),
+        _ => None,
+    });
+    all.collect::<Vec<_>>().join(" ")
+}
+
+struct Group(Tracker);
+
+impl Group {
+    fn new(effects: &[EffectPlan], topics: &[&str]) -> Self {
+        Group(
+            Tracker::new(effects, topics.iter().map(|topic| (*topic).to_owned()).collect())
+                .unwrap(),
+        )
+    }
+
+    /// Makes a group whose first member has received 13 records.
+    fn with(effects: &[EffectPlan], key: &str, value: &str) -> Self {
+        let mut group = Group::new(effects, &["orders"]);
+        for number in 0..13 {
+            let [key, value] =
+                [key, value].map(|text| TextTemplate(text.to_owned()).render(number));
+            group.receive(number, &key, value.as_bytes());
+        }
+        group
+    }
+
+    fn receive(&mut self, number: u64, key: &str, value: &[u8]) {
+        self.0.received(
+            &member(1),
+            &at("orders", number, id("shop", number)),
+            key.as_bytes(),
+            value,
+        );
+    }
+
+    fn print(&mut self, line: &str) -> String {
+        short(self.0.printed(&member(1), line))
+    }
+
+    fn send(&mut self, by: u32, number: u64, topic: &str, key: &str, value: &str) -> String {
+        short(self.0.sent(
+            &member(by),
+            &id("billing", number),
+            topic,
+            key.as_bytes(),
+            value.as_bytes(),
+        ))
+    }
+
+    fn finish(&mut self) -> String {
+        short(self.0.finish().into_iter().map(|(_, event)| event))
+    }
+}
+
+/// Checks what each text names, each in a group of its own.
+#[track_caller]
+fn check(key: &str, value: &str, table: &[(&str, &str)]) {
+    for (text, named) in table {
+        let mut group = Group::with(&[line("charged {record}")], key, value);
+        assert_eq!(group.print(&format!("charged {text}")), *named, "{text}");
+    }
+}
+
+#[test]
+fn a_number_is_an_id_alone_or_under_its_name() {
+    check(
+        "",
+        ORDER,
+        &[
+            (r#"{"id": 1, "quantity": 2, "version": 1}"#, "1"),
+            ("{'id': 2, 'quantity': 2, 'version': 1}", "2"),
+            ("2", "2"),
+            ("order 3 amount 7", "3"),
+            ("order-3", "3"),
+            ("Order{id=3, total=4}", "3"),
+            (r#"{"total": 4, "orderId": 3, "at": "12:00:05"}"#, "3"),
+            (r#"{"event": "{\"id\":3,\"total\":4}"}"#, "3"),
+            ("<order><id>3</id><total>4</total></order>", "3"),
+        ],
+    );
+}
+
+#[test]
+fn a_number_that_may_be_something_else_is_never_attributed() {
+    check(
+        "",
+        ORDER,
+        &[
+            ("5 orders", UNKNOWN),
+            ("3 4", UNKNOWN),
+            ("3 2", UNKNOWN),
+            ("order 3 and 4", UNKNOWN),
+            ("ids=3,4", UNKNOWN),
+            ("[3, 1999]", UNKNOWN),
+            (r#"{"total": 3}"#, UNKNOWN),
+            (r#"{"quantity": 2}"#, UNKNOWN),
+            (r#"{"id": -1}"#, UNKNOWN),
+            (r#"{"id": 4, "order_id": 3}"#, UNKNOWN),
+            (r#"{"id": 99, "total": 3}"#, UNKNOWN),
+        ],
+    );
+}
+
+#[test]
+fn other_unique_fields_do_not_disturb_the_id() {
+    let value =
+        r#"{"id": {i}, "cents": {i}0, "customer": {"id": {i%3}}, "at": "2026-01-01T00:00:{i}Z"}"#;
+    check(
+        "",
+        value,
+        &[
+            (r#"{"id": 2, "cents": 40}"#, "2"),
+            (r#"{"id": 2, "at": "2026-01-01T00:00:5Z"}"#, "2"),
+            (r#"{"order": {"id": 5, "customer": {"id": 2}}}"#, "5"),
+            (r#"{"customer_id": 2}"#, UNKNOWN),
+            ("10", "10"),
+        ],
+    );
+    check(
+        "",
+        r#"{"seq": {i}, "size": {i%3}}"#,
+        &[(r#"{"attempt": 1, "seq": 7}"#, "7"), ("7", "7")],
+    );
+    check(
+        "",
+        r#"{"id": "order-{i}", "parent": "order-{i%2}"}"#,
+        &[("order-1", "1"), (r#"{"parent":"order-1","id":"order-5"}"#, "5")],
+    );
+}
+
+#[test]
+fn a_code_counts_anywhere_but_only_whole() {
+    check(
+        "customer-{i%2}",
+        "order-{i}",
+        &[
+            ("order-1", "1"),
+            ("order-12.", "12"),
+            ("order-3 for customer-1, 5 EUR", "3"),
+            ("invoice-order-3.pdf", "3"),
+            (r#"{"text": "paid\norder-3"}"#, "3"),
+            ("order-100", UNKNOWN),
+            ("customer-1", UNKNOWN),
+        ],
+    );
+    check("k{i}", "same", &[("k7", "7"), ("k7 same", "7")]);
+    check("k{i%3}", "{i}", &[("k1 7", "7"), ("k0 7", UNKNOWN)]);
+    check("", "{i},2,paid", &[("7", "7"), ("7,2,paid", "7")]);
+    check(
+        "",
+        &format!("{} order-{{i}} v1", "lorem ipsum 4 ".repeat(500)),
+        &[("order-7 by v1", "7")],
+    );
+}
+
+#[test]
+fn an_effect_covers_a_batch_if_its_ids_stand_side_by_side() {
+    check(
+        "customer-{i}",
+        "order-{i}",
+        &[
+            ("order-1 order-2, order-4", "1 2 4"),
+            ("['order-1', 'order-2'] for customer-1", "1 2"),
+            ("orders-0@1 orders-0@2", "1 2"),
+            ("[]", ""),
+            ("order-2 after order-1", UNKNOWN),
+            ("order-2 for customer-1", UNKNOWN),
+            ("order-1..order-4", UNKNOWN),
+            ("order-1 order-1", UNKNOWN),
+        ],
+    );
+    check(
+        "",
+        ORDER,
+        &[
+            ("[3, 4]", "3 4"),
+            (r#"{"count": 2, "ids": [3, 4]}"#, "3 4"),
+            (r#"[{"id": 3, "quantity": 2}, {"id": 4, "quantity": 2}]"#, "3 4"),
+        ],
+    );
+    let mut group = Group::with(&[line("charged {*}: {records}")], "", ORDER);
+    assert_eq!(group.print("charged 3 orders: 5 6 6"), "5 6 6");
+}
+
+#[test]
+fn the_scenario_can_name_the_field() {
+    let named = |id: &str| [EffectPlan { id: Some(id.to_owned()), ..topic("invoices") }];
+    let mut group = Group::with(&named("source"), "", ORDER);
+    assert_eq!(group.send(1, 0, "invoices", "7", r#"{"id": 4, "source": 3}"#), "3");
+    assert_eq!(group.send(1, 1, "invoices", "", r#"{"id": 4}"#), UNKNOWN);
+    let mut group = Group::with(&named("number"), "", r#"{"id": {i}, "number": 1{i}}"#);
+    assert_eq!(group.send(1, 0, "invoices", "", "12"), "2");
+}
+
+#[test]
+fn ids_are_found_in_binary_values() {
+    type Encode = fn(u8) -> Vec<u8>;
+    // The bytes around each id are letters and digits.
+    let table: [(Encode, &str); 5] = [
+        (|i| [&b"\0\0\0\0\x01\x0eorder-"[..], &[b'0' + i], b"0"].concat(), "order-3"),
+        (|i| [&b"\x0a\x07order-"[..], &[b'0' + i], b"8\x02"].concat(), "order-3"),
+        (
+            |i| format!("H0000000{i}-0000-4000-8000-00000000000aa").into_bytes(),
+            "00000003-0000-4000-8000-00000000000a",
+        ),
+        (|i| vec![0x08, i, 0x10, 2], "3"),
+        (|i| [&b"\xff\xfeorder-"[..], &[b'0' + i], b"\xff"].concat(), r"b'\xff\xfeorder-3\xff'"),
+    ];
+    for (encode, text) in table {
+        let mut group = Group::new(&[line("charged {record}"), topic("copies")], &["orders"]);
+        (1..6).for_each(|number| group.receive(number.into(), "", &encode(number)));
+        assert_eq!(group.print(&format!("charged {text}")), "3", "{text}");
+        assert_eq!(
+            short(group.0.sent(&member(1), &id("billing", 0), "copies", b"", &encode(4))),
+            "4"
+        );
+    }
+}
+
+#[test]
+fn an_id_that_a_later_record_shares_is_doubted_in_the_end() {
+    for (text, in_the_end) in [("customer-0", UNKNOWN), ("order-0 for customer-0", "")] {
+        let mut group = Group::new(&[line("charged {record}")], &["orders"]);
+        group.receive(0, "customer-0", b"order-0");
+        assert_eq!(group.print(&format!("charged {text}")), "0");
+        group.receive(1, "customer-0", b"order-1");
+        assert_eq!(group.finish(), in_the_end);
+    }
+}
+
+#[test]
+fn the_numbers_of_customers_do_not_count_for_orders() {
+    for (printed, in_the_end) in [([0, 1, 0], UNKNOWN), ([0, 1, 2], "")] {
+        let mut group = Group::with(&[line("charged {record}")], "{i%2}", "{i}");
+        for number in printed {
+            group.print(&format!("charged {number}"));
+        }
+        assert_eq!(group.finish(), in_the_end);
+    }
+}
+
+#[test]
+fn a_record_that_is_twice_in_the_log_is_one_record() {
+    let mut group = Group::with(&[line("charged {record}")], "", "order-{i}");
+    let resent = RecordId { attempt: 2, ..id("shop", 3) };
+    group.0.received(&member(1), &at("orders", 13, resent), b"", b"order-3");
+    assert_eq!([0; 3].map(|_| group.print("charged order-3")), ["3", "13", "13"]);
+    group.receive(3, "", b"order-3");
+    assert_eq!(group.print("charged order-3"), "3");
+    assert_eq!(group.finish(), "");
+}
+
+#[test]
+fn an_effect_names_only_records_of_its_machine_and_its_topics() {
+    let mut group = Group::with(&[line("charged {record}")], "", ORDER);
+    group.0.received(&member(1), &at("customers", 0, id("crm", 0)), b"", br#"{"id": 3}"#);
+    assert_eq!(group.print("charged 3"), "3");
+    assert_eq!(short(group.0.printed(&member(2), "charged 3")), UNKNOWN);
+    let mut group = Group::new(&[line("charged {record}")], &["orders", "refunds"]);
+    group.receive(0, "", br#"{"id": 3}"#);
+    group.0.received(
+        &member(1),
+        &at("refunds", 0, id("desk", 0)),
+        b"",
+        br#"{"id": 3, "why": "late"}"#,
+    );
+    assert_eq!(group.print(r#"charged {"id": 3, "why": "late"}"#), "refunds0");
+    assert_eq!(group.print("charged 3"), UNKNOWN);
+}
+
+#[test]
+fn a_pattern_matches_the_whole_line() {
+    let mut group = Group::with(&[line("charged {record}")], "", "order-{i}");
+    for text in ["uncharged order-3", "not charged order-3", "12:00 INFO charged order-3"] {
+        assert_eq!(group.print(text), "");
+    }
+    let [(_, ProgramEvent::Uncertain { reason, .. })] = &group.0.finish()[..] else {
+        panic!("no doubt")
+    };
+    assert!(reason.contains("`uncharged order-3` matches in part"), "{reason}");
+    let mut group = Group::with(&[line("{*} INFO charged {record} in {*} ms")], "", ORDER);
+    assert_eq!(group.print("7 INFO charged 3 in 4 ms"), "3");
+    assert_eq!(group.print("7 INFO charged 5 in 4 ms, but failed"), "");
+    assert_eq!(group.finish(), "");
+    let mut group =
+        Group::with(&[line("[{topic}/{partition}] {offset}"), line("at {offset}")], "", "same");
+    assert_eq!([group.print("[orders/0] 8"), group.print("at 9")], ["8", "9"]);
+}
+
+#[test]
+fn a_torn_line_is_not_attributed() {
+    let group = || Group::with(&[line("charged {record}")], "", "order-{i}");
+    assert_eq!(short(group().0.cut_off("charged order-1")), UNKNOWN);
+    assert_eq!(short(group().0.cut_off("waiting")), "");
+    assert_eq!(group().print("charged charged order-1"), UNKNOWN);
+}
+
+#[test]
+fn a_call_counts_if_its_whole_path_matches_and_it_is_accepted() {
+    let calls = ["POST http://pay/charges", "PUT http://pay/orders/{record}/paid"];
+    let mut group =
+        Group::with(&calls.map(|call| effect(Visible::Call(call.to_owned()))), "", ORDER);
+    let call = |line, body: &'static str| Call {
+        service: "pay",
+        line,
+        body: body.as_bytes(),
+        is_form: false,
+    };
+    for (line, body, named) in [
+        ("POST /charges", r#"{"id": 3}"#, "3"),
+        ("POST /charges/?order%5Fid=4&cents=5", "", "4"),
+        ("POST /charges-refunds", "3", ""),
+        ("POST /charges/3/refund", "3", ""),
+        ("GET /charges", "3", ""),
+        ("PUT /orders/5/paid", r#"{"id": 6}"#, "5"),
+    ] {
+        assert_eq!(short(group.0.called(&member(1), call(line, body))), named, "{line}");
+    }
+    assert_eq!(
+        short(group.0.rejected(&member(1), call("POST /charges", "7"), 503)),
+        "7: POST /charges got 503"
+    );
+    assert_eq!(group.finish(), "");
+}
+
+#[test]
+fn a_record_is_processed_when_it_has_all_required_effects_or_an_alternative() {
+    let effects = [
+        line("charged {record}"),
+        line("mailed {record}"),
+        EffectPlan { is_alternative: true, ..line("dead {record}") },
+    ];
+    let mut group = Group::with(&effects, "", "order-{i}");
+    let lines = [
+        "charged order-1",
+        "charged order-1",
+        "mailed order-1",
+        "mailed order-1",
+        "charged order-1",
+        "dead order-2",
+    ];
+    let completes = lines.map(|line| {
+        matches!(group.0.printed(&member(1), line).last(), Some(ProgramEvent::Processed { .. }))
+    });
+    assert_eq!(completes, [false, false, true, true, false, true]);
+}
+
+#[test]
+fn a_record_stays_the_same_work_through_retry_topics() {
+    let mut group = Group::new(&[line("charged {record}")], &["orders", "retry"]);
+    (2..4).for_each(|number| group.receive(number, "", format!("order-{number}").as_bytes()));
+    let copy = r#"{"attempt": 1, "payload": "order-3"}"#;
+    assert_eq!(group.send(1, 0, "retry", "", copy), "3>billing#0");
+    assert_eq!(
+        short(group.0.received(
+            &member(2),
+            &at("retry", 0, id("billing", 0)),
+            b"",
+            copy.as_bytes()
+        )),
+        ""
+    );
+    // The scenario does not list this topic, so only its consumer shows that it is a retry topic.
+    assert_eq!(group.send(2, 1, "later", "", copy), "");
+    let received =
+        group.0.received(&member(1), &at("later", 0, id("billing", 1)), b"", copy.as_bytes());
+    assert_eq!(short(received), "retry0>billing#1");
+    assert_eq!(group.print("charged order-3"), "later0");
+    assert_eq!(group.send(1, 2, "later", "", "order-2"), "2>billing#2");
+    assert_eq!(group.finish(), "");
+    assert_eq!(group.send(1, 3, "retry", "", "try again"), UNKNOWN);
+}

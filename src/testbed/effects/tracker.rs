@@ -1,0 +1,501 @@
+//! Follows the records of one group through its members, and turns their effects into events.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use bytes::Bytes;
+use retrial_history::{Delivery, NodeName, ProgramEvent, RecordId, Uncertainty};
+use retrial_plan::{EffectPlan, ServiceCall, Visible};
+use retrial_types::TopicPartition;
+use rustc_hash::FxHashMap as HashMap;
+
+use crate::catalog::{Catalog, Work};
+use crate::pattern::{Mention, Pattern, url_decoded};
+use crate::receipts::{Process, Receipts};
+use crate::rule::{Doubt, Lookup, Named};
+use crate::words::name;
+
+/// The most characters of an effect that a message quotes.
+const QUOTED: usize = 120;
+
+const REMEDY: &str = "Put {uuid} into the record's value and into the effect, or name the field with the id (`id`), or let \
+                      the pattern single it out ({record}, {records}, {*})";
+
+/// A request to a service.
+#[derive(Clone, Copy, Debug)]
+pub struct Call<'c> {
+    /// The name of the service.
+    pub service: &'c str,
+    /// The method and the target: `POST /charges?order=3`.
+    pub line: &'c str,
+    /// The body, decoded from its chunks.
+    pub body: &'c [u8],
+    /// True if the body is a URL-encoded form.
+    pub is_form: bool,
+}
+
+enum Source {
+    Line(Pattern),
+    Topic(String),
+    Call(ServiceCall, Pattern),
+}
+
+struct Effect {
+    plan: EffectPlan,
+    source: Source,
+    /// `plan.id` in the form of a field's name.
+    id: Option<String>,
+    has_matched: bool,
+    /// The first line or call that matched only in part.
+    near_miss: Option<(NodeName, String)>,
+}
+
+/// The same for a record and its resent or redelivered copies.
+#[derive(Clone, PartialEq, Eq, Hash)]
+enum Identity {
+    Numbered(Arc<str>, u64),
+    Placed(TopicPartition, i64),
+}
+
+impl From<&RecordId> for Identity {
+    fn from(record: &RecordId) -> Self {
+        Identity::Numbered(Arc::clone(&record.producer), record.number)
+    }
+}
+
+/// A record that the group has sent.
+struct Output {
+    /// The received records that it names.
+    of: Vec<(Work, Delivery)>,
+    /// True if it is an effect, and so no further way for the work to go.
+    is_effect: bool,
+    /// True until the history shows it as a copy.
+    is_pending: bool,
+    attribution: Option<Attribution>,
+}
+
+/// A lookup by content. It is repeated at the end, when the catalog knows which fields are unique.
+struct Attribution {
+    /// `None` for a copy.
+    effect: Option<usize>,
+    machine: NodeName,
+    /// The number of records that had been received by then.
+    time: usize,
+    mention: Mention,
+    named: Named,
+}
+
+/// Attributes the effects of one group's program to records.
+///
+/// Each method returns the events to record on the machine of the process.
+pub struct Tracker {
+    topics: Vec<String>,
+    effects: Vec<Effect>,
+    catalog: Catalog,
+    works: HashMap<Identity, Work>,
+    receipts: Receipts,
+    outputs: HashMap<RecordId, Output>,
+    /// The topics from which a member has received a copy.
+    retry_topics: BTreeSet<String>,
+    /// How often each record has shown each effect.
+    counts: HashMap<Work, Vec<usize>>,
+    attributions: Vec<Attribution>,
+    /// The effects for which the history has a doubt already; `None` for copies.
+    doubted: BTreeSet<Option<usize>>,
+}
+
+impl Tracker {
+    /// Makes the tracker of a group that reads these topics.
+    ///
+    /// # Errors
+    /// Says what is wrong with a pattern.
+    pub fn new(effects: &[EffectPlan], topics: Vec<String>) -> Result<Self, String> {
+        Ok(Tracker {
+            topics,
+            effects: effects.iter().map(Effect::new).collect::<Result<_, _>>()?,
+            catalog: Catalog::default(),
+            works: HashMap::default(),
+            receipts: Receipts::default(),
+            outputs: HashMap::default(),
+            retry_topics: BTreeSet::new(),
+            counts: HashMap::default(),
+            attributions: Vec::new(),
+            doubted: BTreeSet::new(),
+        })
+    }
+
+    /// Notes a record that a process has received.
+    pub fn received(
+        &mut self,
+        by: &Process,
+        delivery: &Delivery,
+        key: &[u8],
+        value: &[u8],
+    ) -> Vec<ProgramEvent> {
+        let placed = || Identity::Placed(delivery.partition.clone(), delivery.offset.0);
+        let identity = delivery.record.as_ref().map_or_else(placed, Identity::from);
+        let topic = &delivery.partition.topic.0;
+        let Some(output) = delivery.record.as_ref().and_then(|it| self.outputs.get(it)) else {
+            if self.topics.iter().any(|own| **own == **topic) {
+                let work = self
+                    .works
+                    .entry(identity)
+                    .or_insert_with(|| self.catalog.add(topic, key, value));
+                self.receipts.add(by, *work, delivery);
+            }
+            return Vec::new();
+        };
+        match &output.of[..] {
+            [(work, _)] if !output.is_effect => {
+                self.catalog.add_value(&Bytes::copy_from_slice(value), *work);
+                self.receipts.add(by, *work, delivery);
+            }
+            all => all.iter().for_each(|(work, original)| self.receipts.add(by, *work, original)),
+        }
+        if !output.is_effect {
+            self.retry_topics.insert(topic.to_string());
+        }
+        delivery.record.as_ref().map(|copy| self.forwarded(copy)).unwrap_or_default()
+    }
+
+    /// Notes a record that a process has sent.
+    pub fn sent(
+        &mut self,
+        by: &Process,
+        record: &RecordId,
+        topic: &str,
+        key: &[u8],
+        value: &[u8],
+    ) -> Vec<ProgramEvent> {
+        let mention =
+            Mention { key: key.to_vec(), texts: vec![value.to_vec()], ..Mention::default() };
+        let is_its_topic =
+            |effect: &Effect| matches!(&effect.source, Source::Topic(of) if of == topic);
+        if let Some(effect) = self.effects.iter().position(is_its_topic) {
+            let events = self.observe(by, effect, mention, Some(record));
+            let of = events.iter().filter_map(|event| match event {
+                ProgramEvent::Observed { of, .. } => {
+                    Some((self.receipts.work_of(by, of)?, of.clone()))
+                }
+                _ => None,
+            });
+            let output =
+                Output { of: of.collect(), is_effect: true, is_pending: false, attribution: None };
+            self.outputs.insert(record.clone(), output);
+            return events;
+        }
+        let is_read = self.topics.iter().any(|own| own == topic);
+        match self.identify(by, None, &mention) {
+            Ok((of, attribution)) => {
+                let output = Output { of, is_effect: false, is_pending: true, attribution };
+                self.outputs.insert(record.clone(), output);
+                if is_read || self.retry_topics.contains(topic) {
+                    self.forwarded(record)
+                } else {
+                    Vec::new()
+                }
+            }
+            // A program may also write the input of its only topic.
+            Err(Doubt::NoRecord) if self.topics.len() == 1 => Vec::new(),
+            Err(doubt) if is_read => {
+                let what =
+                    format!("the record `{}` that the program sent to {topic}", quoted(&mention));
+                self.doubt(None, format!("{what} {}", explained(doubt)))
+            }
+            Err(_) => Vec::new(),
+        }
+    }
+
+    /// Notes a whole line that a process has printed.
+    pub fn printed(&mut self, by: &Process, line: &str) -> Vec<ProgramEvent> {
+        let mut events = Vec::new();
+        for number in 0..self.effects.len() {
+            let effect = &mut self.effects[number];
+            let Source::Line(pattern) = &effect.source else { continue };
+            match pattern.read(line.trim()) {
+                Some(_) if pattern.begins_twice(line.trim()) => {
+                    events.extend(self.torn(number, line))
+                }
+                Some(mention) => events.extend(self.observe(by, number, mention, None)),
+                None if pattern.matches_part(line) => effect.missed(by, line),
+                None => {}
+            }
+        }
+        events
+    }
+
+    /// Notes the beginning of a line that a process never ended, because it was killed or the trial ended.
+    pub fn cut_off(&mut self, line: &str) -> Vec<ProgramEvent> {
+        let matches = |effect: &Effect| matches!(&effect.source, Source::Line(it) if it.may_go_on(line.trim()));
+        self.effects
+            .iter()
+            .position(matches)
+            .map(|effect| self.torn(effect, line))
+            .unwrap_or_default()
+    }
+
+    /// Notes a call for which a service has done its work.
+    pub fn called(&mut self, by: &Process, call: Call<'_>) -> Vec<ProgramEvent> {
+        let matches = self.match_call(by, call).into_iter();
+        matches.flat_map(|(effect, mention)| self.observe(by, effect, mention, None)).collect()
+    }
+
+    /// Notes a call that a service has rejected with this status.
+    pub fn rejected(&mut self, by: &Process, call: Call<'_>, status: u16) -> Vec<ProgramEvent> {
+        let error: Arc<str> = format!("{} got {status}", call.line).into();
+        let mut events = Vec::new();
+        for (effect, mention) in self.match_call(by, call) {
+            let (named, _) = self.identify(by, Some(effect), &mention).unwrap_or_default();
+            events.extend(named.into_iter().map(|(_, Delivery { partition, offset, .. })| {
+                ProgramEvent::ProcessingFailed { partition, offset, error: Arc::clone(&error) }
+            }));
+        }
+        events
+    }
+
+    /// Returns the doubts that show only when all records and effects are known, each with its machine.
+    pub fn finish(&mut self) -> Vec<(NodeName, ProgramEvent)> {
+        let mut doubts: Vec<(Option<usize>, NodeName, String)> = Vec::new();
+        for (number, effect) in self.effects.iter().enumerate() {
+            if let Some((machine, text)) = effect.near_miss.clone().filter(|_| !effect.has_matched)
+            {
+                let reason = format!(
+                    "nothing matches the effect {} whole, and `{text}` matches in part. If that is the effect, write {{*}} \
+                     for the rest of it",
+                    effect.plan.visible
+                );
+                doubts.push((Some(number), machine, reason));
+            }
+        }
+        let changed = self.attributions.iter().filter(|it| {
+            self.look_up(&it.machine, it.time, it.effect, &it.mention).as_ref() != Ok(&it.named)
+        });
+        let repeating =
+            (0..self.effects.len()).filter_map(|effect| self.of_repeating_field(effect));
+        for it in changed.chain(repeating) {
+            let reason =
+                format!("`{}` fits several records of the group. {REMEDY}", quoted(&it.mention));
+            doubts.push((it.effect, it.machine.clone(), reason));
+        }
+        let events = doubts.into_iter().filter_map(|(effect, machine, reason)| {
+            Some((machine, self.doubt(effect, reason).pop()?))
+        });
+        events.collect()
+    }
+
+    /// Returns the first instance of an effect if a field that is no id explains all instances as well: an effect that
+    /// prints the numbers of customers must not count for the orders that have these numbers.
+    fn of_repeating_field(&self, effect: usize) -> Option<&Attribution> {
+        let mut all = self.attributions.iter().filter(|it| it.effect == Some(effect));
+        let first = all.next()?;
+        let mut fields = self.catalog.repeating_fields(&first.mention);
+        for next in all {
+            fields = &fields & &self.catalog.repeating_fields(&next.mention);
+        }
+        (!fields.is_empty()).then_some(first)
+    }
+
+    fn match_call(&mut self, by: &Process, call: Call<'_>) -> Vec<(usize, Mention)> {
+        let (method, target) = call.line.split_once(' ').unwrap_or((call.line, ""));
+        let (path, query) = target.split_once('?').unwrap_or((target, ""));
+        let mut found = Vec::new();
+        for (number, effect) in self.effects.iter_mut().enumerate() {
+            let Source::Call(of, pattern) = &effect.source else { continue };
+            if of.service != call.service || of.method != method {
+                continue;
+            }
+            let Some(mut mention) = pattern.read(path.trim_end_matches('/')) else {
+                if pattern.matches_part(path) {
+                    effect.missed(by, call.line);
+                }
+                continue;
+            };
+            effect.has_matched = true;
+            if mention.is_empty() {
+                let body = if call.is_form { url_decoded(call.body) } else { call.body.to_vec() };
+                mention.texts = vec![url_decoded(query.as_bytes()), body];
+            } else {
+                mention
+                    .texts
+                    .iter_mut()
+                    .chain([&mut mention.key])
+                    .for_each(|text| *text = url_decoded(text));
+            }
+            found.push((number, mention));
+        }
+        found
+    }
+
+    fn look_up(
+        &self,
+        machine: &NodeName,
+        time: usize,
+        effect: Option<usize>,
+        mention: &Mention,
+    ) -> Result<Named, Doubt> {
+        let id = effect.and_then(|effect| self.effects[effect].id.as_deref());
+        let is_received = |work| self.receipts.had(machine, work, time);
+        Lookup { catalog: &self.catalog, id, is_received: &is_received }.named(mention)
+    }
+
+    /// Returns the records that a mention names, by their places or else by their content.
+    fn identify(
+        &self,
+        by: &Process,
+        effect: Option<usize>,
+        mention: &Mention,
+    ) -> Result<Identified, Doubt> {
+        let is_value = |text: &Vec<u8>| self.catalog.with_value(text).is_some();
+        if mention.has_range() && !mention.texts.iter().any(is_value) {
+            return Err(Doubt::Ambiguous);
+        }
+        let placed = self.receipts.at_places(by, mention)?;
+        if !placed.is_empty() {
+            return Ok((placed, None));
+        }
+        let time = self.receipts.time();
+        let named = self.look_up(&by.machine, time, effect, mention)?;
+        let mut of = Vec::new();
+        for (work, times) in &named {
+            let deliveries = self.receipts.next_of(by, *work, effect);
+            // An id may be repeated for another reason than a second effect, as in the items of one order.
+            if *times > self.receipts.times(by, *work) && !mention.is_list {
+                return Err(Doubt::Ambiguous);
+            }
+            of.extend(
+                deliveries.into_iter().cycle().take(*times).map(|delivery| (*work, delivery)),
+            );
+        }
+        let attribution = Attribution {
+            effect,
+            machine: by.machine.clone(),
+            time,
+            mention: mention.clone(),
+            named,
+        };
+        Ok((of, Some(attribution)))
+    }
+
+    fn observe(
+        &mut self,
+        by: &Process,
+        effect: usize,
+        mention: Mention,
+        output: Option<&RecordId>,
+    ) -> Vec<ProgramEvent> {
+        self.effects[effect].has_matched = true;
+        let (named, attribution) = match self.identify(by, Some(effect), &mention) {
+            Ok(identified) => identified,
+            Err(_) if mention.is_empty_batch() => return Vec::new(),
+            Err(doubt) => {
+                let visible = &self.effects[effect].plan.visible;
+                let reason =
+                    format!("`{}` in the effect {visible} {}", quoted(&mention), explained(doubt));
+                return self.doubt(Some(effect), reason);
+            }
+        };
+        self.attributions.extend(attribution);
+        let mut events = Vec::new();
+        for (work, of) in named {
+            self.receipts.show(by, work, &of, effect);
+            let Delivery { partition, offset, record } = of.clone();
+            events.push(ProgramEvent::Processing {
+                partition: partition.clone(),
+                offset,
+                record: record.clone(),
+            });
+            events.push(ProgramEvent::Observed { effect, of, output: output.cloned() });
+            if self.completes(work, effect) {
+                events.push(ProgramEvent::Processed { partition, offset, record });
+            }
+        }
+        events
+    }
+
+    /// Counts an effect. Returns true if it is an alternative, or if the record now has all required effects once more.
+    fn completes(&mut self, work: Work, effect: usize) -> bool {
+        let counts = self.counts.entry(work).or_insert_with(|| vec![0; self.effects.len()]);
+        counts[effect] += 1;
+        let mut required =
+            self.effects.iter().zip(&*counts).filter(|(it, _)| !it.plan.is_alternative);
+        self.effects[effect].plan.is_alternative
+            || required.all(|(_, count)| *count >= counts[effect])
+    }
+
+    /// Returns the events that show a sent record as a copy, unless the history has them.
+    fn forwarded(&mut self, copy: &RecordId) -> Vec<ProgramEvent> {
+        let output = self.outputs.get_mut(copy).filter(|output| output.is_pending);
+        let Some(output) = output else { return Vec::new() };
+        output.is_pending = false;
+        self.attributions.extend(output.attribution.take());
+        let mut events = Vec::new();
+        for (work, of) in &output.of {
+            self.receipts.pass_on(*work, of);
+            events.push(ProgramEvent::Forwarded { of: of.clone(), copy: copy.clone() });
+        }
+        events
+    }
+
+    fn torn(&mut self, effect: usize, line: &str) -> Vec<ProgramEvent> {
+        let line: String = line.chars().take(QUOTED).collect();
+        let reason = format!(
+            "the line `{line}` is torn, so it may name another record. Print each line with one write"
+        );
+        self.doubt(Some(effect), reason)
+    }
+
+    /// Returns the event for the first doubt about an effect.
+    fn doubt(&mut self, effect: Option<usize>, reason: String) -> Vec<ProgramEvent> {
+        let reason = format!("{reason}. See `retrial explain effect`").into();
+        let event = ProgramEvent::Uncertain { about: Uncertainty::Effects, reason };
+        self.doubted.insert(effect).then_some(event).into_iter().collect()
+    }
+}
+
+/// The records that an effect names, and the lookup if it went by content.
+type Identified = (Vec<(Work, Delivery)>, Option<Attribution>);
+
+impl Effect {
+    fn new(plan: &EffectPlan) -> Result<Self, String> {
+        let source = match &plan.visible {
+            Visible::Line(line) => {
+                Source::Line(Pattern::of_line(line).map_err(|error| error.to_string())?)
+            }
+            Visible::Topic(topic) => Source::Topic(topic.clone()),
+            Visible::Call(call) => {
+                let call: ServiceCall = call.parse()?;
+                let path = Pattern::of_path(&call.path).map_err(|error| error.to_string())?;
+                Source::Call(call, path)
+            }
+        };
+        let id = plan.id.as_deref().and_then(|id| id.rsplit('.').next()).map(name);
+        Ok(Effect { plan: plan.clone(), source, id, has_matched: false, near_miss: None })
+    }
+
+    fn missed(&mut self, by: &Process, text: &str) {
+        self.near_miss
+            .get_or_insert_with(|| (by.machine.clone(), text.chars().take(QUOTED).collect()));
+    }
+}
+
+fn explained(doubt: Doubt) -> String {
+    let what = match doubt {
+        Doubt::NoRecord => {
+            "has no id of a received record: a field that is different in each record of the group's `topics`"
+        }
+        Doubt::Ambiguous => "can be read in several ways",
+    };
+    format!("{what}. {REMEDY}")
+}
+
+fn quoted(mention: &Mention) -> String {
+    let texts = [&mention.key].into_iter().chain(&mention.texts).filter(|text| !text.is_empty());
+    let place = mention.place.as_ref().map(|place| format!("offset {}", place.offset));
+    let texts: Vec<String> =
+        texts.map(|text| String::from_utf8_lossy(text).into_owned()).chain(place).collect();
+    texts
+        .join(" ")
+        .chars()
+        .take(QUOTED)
+        .map(|letter| if letter.is_control() { '.' } else { letter })
+        .collect()
+}

@@ -1,0 +1,274 @@
+//! Splits a key, a value or an effect into words, each with the name of its field.
+//!
+//! One lenient reader serves JSON, the printed objects of most languages, `name=value` pairs and prose, so a field is the
+//! same whether a program copies it, encodes it again or logs it.
+
+use std::{iter::Peekable, sync::LazyLock};
+
+use regex::bytes::{Captures, Regex};
+
+use crate::binary::{is_binary, protobuf_numbers, strings};
+
+/// The name of the field that a record's key is.
+pub(crate) const KEY: &str = "key";
+
+const UUID_LENGTH: usize = 36;
+
+/// The deepest nesting that is followed. It bounds the work for text with unbalanced brackets.
+const DEEPEST: usize = 32;
+
+/// How likely a word is to equal an id by chance.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Kind {
+    /// Letters and digits, or a UUID: `order-3`. It does not occur by chance.
+    Code,
+    /// A number, a date or a time.
+    Number,
+    /// A word without digits.
+    Plain,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Word {
+    pub text: String,
+    pub kind: Kind,
+    /// The names of the fields around it, outermost first.
+    pub path: Vec<String>,
+    /// True for the first word of a field or of a list's element.
+    pub is_first: bool,
+    pub is_in_list: bool,
+    /// The last plain word before it in its field: `order` in `order 7 8`.
+    pub after: Option<String>,
+    /// True if no other word stands between `after` and this one.
+    pub is_adjacent: bool,
+}
+
+impl Word {
+    /// Returns the names under which the word stands. In prose, a word stands under the one before it.
+    pub fn label(&self) -> Vec<String> {
+        let mut label = self.path.clone();
+        label.extend(self.after.clone().filter(|_| self.is_adjacent));
+        label
+    }
+
+    /// Returns the names that all ids of a batch have in common.
+    pub fn column(&self) -> Vec<String> {
+        self.path.iter().chain(&self.after).cloned().collect()
+    }
+
+    /// Returns the word with `#` for everything that counts or is random: `order-#`.
+    pub fn shape(&self) -> String {
+        let parts = self.text.split(is_joiner).map(|part| {
+            let stem = part.trim_end_matches(|letter: char| letter.is_ascii_digit());
+            if !stem.chars().all(char::is_alphabetic)
+                || part.chars().all(|it| it.is_ascii_hexdigit())
+            {
+                "#".to_owned()
+            } else if stem == part {
+                part.to_owned()
+            } else {
+                format!("{stem}#")
+            }
+        });
+        parts.collect::<Vec<_>>().join("-")
+    }
+}
+
+/// Returns a field's name without case and separators, so that `order_id` and `orderId` are the same.
+pub(crate) fn name(text: &str) -> String {
+    text.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase).collect()
+}
+
+/// True for the characters that join the parts of one word.
+pub(crate) fn is_joiner(letter: char) -> bool {
+    matches!(letter, '-' | '_' | '.')
+}
+
+pub(crate) fn kind(text: &str) -> Kind {
+    if is_uuid(text) {
+        Kind::Code
+    } else if !text.contains(|letter: char| letter.is_ascii_digit()) {
+        Kind::Plain
+    } else if !text.starts_with(['T', 'Z'])
+        && text.chars().all(|letter| letter.is_ascii_digit() || "-.:TZ".contains(letter))
+    {
+        Kind::Number
+    } else {
+        Kind::Code
+    }
+}
+
+/// Returns the words of a text or of binary data. `field` is the name of the whole, if it has one.
+pub(crate) fn words(bytes: &[u8], field: Option<&str>) -> Vec<Word> {
+    let path: Vec<String> = field.map(str::to_owned).into_iter().collect();
+    let bytes = unescape(bytes);
+    if !is_binary(&bytes) {
+        return read(&String::from_utf8_lossy(&bytes), path);
+    }
+    let below = |name: &str| [&path[..], &[name.to_owned()]].concat();
+    let mut all = Vec::new();
+    for (encoding, text) in strings(&bytes) {
+        // Strings have no names, so their words are told apart by their shapes.
+        let words = read(text, below(encoding)).into_iter();
+        all.extend(words.map(|word| Word {
+            is_first: word.is_first && word.path.len() > path.len() + 1,
+            ..word
+        }));
+    }
+    all
+}
+
+/// Returns the integers of a Protobuf value. They serve only for records: the fields of an effect have another schema.
+pub(crate) fn binary_numbers(value: &[u8]) -> Vec<Word> {
+    let numbers = Some(value).filter(|value| is_binary(value)).and_then(protobuf_numbers);
+    let numbers = numbers.into_iter().flatten();
+    numbers
+        .flat_map(|(field, number)| read(&number.to_string(), vec![format!("#{field}")]))
+        .collect()
+}
+
+/// Replaces the escapes of JSON and of printed bytes, which would join the next word: `\n`, `\u00e9`, `\x07`.
+fn unescape(bytes: &[u8]) -> Vec<u8> {
+    static ESCAPE: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"\\(?:\\|[nrt]|x[0-9a-fA-F]{2}|u[0-9a-fA-F]{4})").expect("a valid expression")
+    });
+    if !bytes.contains(&b'\\') || is_binary(bytes) {
+        return bytes.to_vec();
+    }
+    let unescaped = ESCAPE.replace_all(bytes, |found: &Captures<'_>| {
+        let code = u32::from_str_radix(&String::from_utf8_lossy(&found[0][2..]), 16).unwrap_or(0);
+        match found[0][1] {
+            b'x' => vec![code as u8],
+            b'u' => char::from_u32(code)
+                .filter(|it| !it.is_control())
+                .unwrap_or(' ')
+                .to_string()
+                .into_bytes(),
+            b'n' => vec![b'\n'],
+            b'r' => vec![b'\r'],
+            b't' => vec![b'\t'],
+            _ => vec![b' '],
+        }
+    });
+    unescaped.into_owned()
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Token<'t> {
+    Word(&'t str),
+    Sign(char),
+}
+
+fn is_uuid(text: &str) -> bool {
+    let fits = |(at, byte): (usize, u8)| match at {
+        8 | 13 | 18 | 23 => byte == b'-',
+        _ => byte.is_ascii_hexdigit(),
+    };
+    text.len() == UUID_LENGTH && text.bytes().enumerate().all(fits)
+}
+
+/// Returns the words, and the punctuation that gives them a structure. A UUID is a word wherever it stands.
+fn tokens(mut text: &str) -> Vec<Token<'_>> {
+    let mut all = Vec::new();
+    while let Some(first) = text.chars().next() {
+        let length = word_length(text);
+        if length > 0 {
+            all.push(Token::Word(&text[..length]));
+        } else if "[]{},;&:=\"'".contains(first) {
+            all.push(Token::Sign(first));
+        }
+        // A joiner after a word, as before a UUID, is no minus sign.
+        let rest = &text[length.max(first.len_utf8())..];
+        text = if length > 0 { rest.trim_start_matches(is_joiner) } else { rest };
+    }
+    all
+}
+
+/// Returns the length of the word with which the text begins. Times and places are one word: `12:30`, `orders-0@17`.
+fn word_length(text: &str) -> usize {
+    let starts_uuid = |at: usize| text.get(at..at + UUID_LENGTH).is_some_and(is_uuid);
+    if starts_uuid(0) {
+        return UUID_LENGTH;
+    }
+    let mut length = 0;
+    for (at, letter) in text.char_indices() {
+        let before_digit = || text[at + 1..].starts_with(|next: char| next.is_ascii_digit());
+        let goes_on = match letter {
+            _ if starts_uuid(at) => false,
+            '-' if at == 0 => before_digit(),
+            ':' | '@' => text[..at].ends_with(|last: char| last.is_ascii_digit()) && before_digit(),
+            _ if is_joiner(letter) => at > 0 && at == length,
+            _ => letter.is_alphanumeric(),
+        };
+        if !goes_on {
+            break;
+        }
+        if letter.is_alphanumeric() {
+            length = at + letter.len_utf8();
+        }
+    }
+    length
+}
+
+/// An object or a list that is being read.
+struct Scope {
+    path: Vec<String>,
+    is_list: bool,
+}
+
+/// Returns true if the word just read is the name of a field, and then skips to its value.
+fn takes_separator<'t>(tokens: &mut Peekable<impl Iterator<Item = Token<'t>>>, word: &str) -> bool {
+    let is_quoted = tokens.next_if(|next| matches!(next, Token::Sign('"' | '\''))).is_some();
+    (is_quoted || kind(word) == Kind::Plain)
+        && tokens.next_if(|next| matches!(next, Token::Sign(':' | '='))).is_some()
+}
+
+fn read(text: &str, path: Vec<String>) -> Vec<Word> {
+    let mut scope = Scope { path, is_list: false };
+    let mut outer = Vec::new();
+    // The name of the current field, and whether it has a word already.
+    let mut field: Option<String> = None;
+    let mut in_field = false;
+    let mut all: Vec<Word> = Vec::new();
+    let mut tokens = tokens(text).into_iter().peekable();
+    while let Some(token) = tokens.next() {
+        let path = || scope.path.iter().chain(&field).cloned().collect();
+        match token {
+            Token::Word(text) => {
+                let is_name = takes_separator(&mut tokens, text);
+                let before = all.last().filter(|_| in_field);
+                // A name with a digit may be an id as well: {"order-3": 5}.
+                if !is_name || kind(text) == Kind::Code {
+                    let plain = before.filter(|it| it.kind == Kind::Plain && it.text != "and");
+                    let inherited = before.and_then(|it| it.after.clone());
+                    all.push(Word {
+                        text: text.to_owned(),
+                        kind: kind(text),
+                        path: path(),
+                        is_first: before.is_none(),
+                        is_in_list: scope.is_list && field.is_none(),
+                        after: plain.map(|it| name(&it.text)).or(inherited),
+                        is_adjacent: plain.is_some(),
+                    });
+                }
+                in_field = !is_name;
+                if is_name {
+                    field = Some(name(text));
+                }
+            }
+            Token::Sign('"' | '\'' | ':' | '=') => {}
+            Token::Sign(sign) => {
+                if matches!(sign, '[' | '{') && outer.len() < DEEPEST {
+                    let inner = Scope { path: path(), is_list: sign == '[' };
+                    outer.push(std::mem::replace(&mut scope, inner));
+                } else if matches!(sign, ']' | '}')
+                    && let Some(enclosing) = outer.pop()
+                {
+                    scope = enclosing;
+                }
+                (field, in_field) = (None, false);
+            }
+        }
+    }
+    all
+}
