@@ -288,7 +288,8 @@ impl Metadata {
     }
 
     /// Returns the partitions of a response. A known leader stays if the response has an older leader epoch, because
-    /// that broker lags behind.
+    /// that broker lags behind. A leader that the response's brokers do not include has no address, and counts as unknown
+    /// (`MetadataResponse.toPartitionInfo`).
     fn read_partitions(
         &mut self,
         topic: &kafka_protocol::messages::metadata_response::MetadataResponseTopic,
@@ -307,10 +308,14 @@ impl Metadata {
             if fresh.leader.is_none() || code_error(partition.error_code).is_some() {
                 self.update_requested = true;
             }
-            partitions[index] = match known.and_then(|known| known.get(index)) {
+            let mut newest = match known.and_then(|known| known.get(index)) {
                 Some(old) if fresh.epoch.0 >= 0 && old.epoch > fresh.epoch => old.clone(),
                 _ => fresh,
             };
+            if newest.leader.take_if(|leader| !self.brokers.contains_key(leader)).is_some() {
+                self.update_requested = true;
+            }
+            partitions[index] = newest;
         }
         partitions
     }
