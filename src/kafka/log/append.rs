@@ -213,7 +213,10 @@ impl Log {
     fn write(&mut self, bytes: &[u8], appended: Appended, now: WallTime) -> Result<()> {
         let active = self.segments.last().expect("a log has an active segment");
         if active.should_roll(&self.config, bytes.len(), &appended, now) {
-            self.roll_to(appended.first, now)?;
+            // A follower of a compacted log may skip offsets here. Kafka rolls at the first batch; a segment that begins where
+            // the previous one ends lets recovery tell such a gap from a lost write.
+            let fits = appended.last - self.end <= i64::from(i32::MAX);
+            self.roll_to(if fits { self.end } else { appended.first }, now)?;
         }
         self.active().append(bytes, appended)?;
         self.end = appended.last + 1;

@@ -158,7 +158,7 @@ impl Log {
         let checked_from = self.segments.get(first).map(|segment| segment.base);
         if let Some(from) = checked_from {
             recovery.snapshot = self.reload_producers(from, options.wall_time)?;
-            self.check_segments(first, recovery)?;
+            self.check_segments(first, options.recovery_point, recovery)?;
         }
         self.end = match self.segments.last() {
             Some(last) => last.read_next_offset()?,
@@ -173,14 +173,19 @@ impl Log {
     /// Checks the segments from `first` on; producers have been replayed up to there.
     ///
     /// A power loss may take the end of one segment and leave the next. Kafka keeps both and the gap between them, at
-    /// which a consumer may wait for ever. Here segments behind a gap are removed, unless compaction may have made the
-    /// gap.
-    fn check_segments(&mut self, first: usize, recovery: &mut Recovery) -> Result<()> {
+    /// which a consumer may wait for ever, and replicas differ. Here the segments after a gap are removed. In a compacted log
+    /// too each segment ends where the next begins, except in logs that Kafka has cleaned: there a gap that was `durable` stays.
+    fn check_segments(
+        &mut self,
+        first: usize,
+        durable: Offset,
+        recovery: &mut Recovery,
+    ) -> Result<()> {
         let dense = self.config.cleanup_policy == CleanupPolicy::Delete;
         let mut end = self.segments[first].base;
         for slot in first..self.segments.len() {
             let base = self.segments[slot].base;
-            if dense && base != end {
+            if base != end && (dense || base > durable) {
                 reached!("recovery: removes the segments behind a gap");
                 return self.cut(slot, Cut { offset: end, upto: end, bytes: 0 }, recovery);
             }

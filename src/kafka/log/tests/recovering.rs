@@ -80,6 +80,38 @@ fn a_segment_behind_a_torn_one_may_have_an_index_without_its_batches() {
     assert_eq!((log.end_offset(), log.recovery.segments_deleted), (Offset(2), 1));
 }
 
+fn compacted() -> TopicConfig {
+    TopicConfig { cleanup_policy: CleanupPolicy::Compact, ..rolling() }
+}
+
+/// Returns a follower's compacted log with one batch at each of these offsets.
+fn copied(offsets: &[i64]) -> Fixture {
+    let mut log = Fixture::with(compacted());
+    for offset in offsets {
+        let mut bytes = batch(&[b"x"]).to_vec();
+        retrial_protocol::batch::assign(&mut bytes, Offset(*offset), LeaderEpoch(0));
+        log.append_as_follower(&bytes, WallTime(0)).unwrap();
+    }
+    log
+}
+
+#[test]
+fn a_compacted_log_is_truncated_at_a_lost_write() {
+    let log = copied(&[0, 1, 2, 3, 4]);
+    let size = batch(&[b"x"]).len();
+    log.disk.edit(LOG, |bytes| bytes.truncate(2 * size));
+    let log = Fixture::open(log.disk.clone(), compacted(), &options(0, Shutdown::Unclean));
+    assert_eq!((log.end_offset(), log.recovery.segments_deleted), (Offset(2), 1));
+}
+
+#[test]
+fn a_gap_that_a_follower_has_copied_is_no_lost_write() {
+    let log = copied(&[0, 1, 2, 7, 8]);
+    assert_eq!(log.segment_bases().collect::<Vec<_>>(), [Offset(0), Offset(3)]);
+    let log = Fixture::open(log.disk.clone(), compacted(), &options(0, Shutdown::Unclean));
+    assert_eq!((log.end_offset(), log.recovery.segments_deleted), (Offset(9), 0));
+}
+
 #[test]
 fn indexes_are_rebuilt() {
     let mut log = Fixture::with(rolling());
