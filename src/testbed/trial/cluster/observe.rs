@@ -83,6 +83,11 @@ impl BrokerRecorder {
         self.machines.record(&self.node, None, event);
     }
 
+    /// True if a step has stopped the machine. Its current task runs on until it next waits, but reaches neither disk nor network.
+    fn has_stopped(&self) -> bool {
+        !self.machines.is_up(&self.node)
+    }
+
     /// Records that the broker ended by itself. A failed write may have left whole batches in its metadata log.
     pub(crate) fn died(&self, error: &str) {
         self.record_with_metadata(BrokerEvent::StorageFailed { error: error.into() });
@@ -103,9 +108,25 @@ impl BrokerRecorder {
     }
 }
 
+/// True for the removal of records from a log. A broker reports several changes at once, so the removal may have preceded a stop
+/// that an earlier event triggered. A recovery shows which batches a log has, but not why others are gone.
+fn removes_records(event: &Event) -> bool {
+    use LogChange::{Cleaned, Restarted, StartMoved, Truncated};
+    matches!(
+        event,
+        Event::Log {
+            change: Truncated { .. } | Restarted { .. } | StartMoved { .. } | Cleaned { .. },
+            ..
+        }
+    )
+}
+
 impl Observer for BrokerRecorder {
     fn observe(&self, event: Event) {
         use TransactionChange::{Decided, MarkerRefused, MarkerWritten};
+        if self.has_stopped() && !removes_records(&event) {
+            return;
+        }
         let event = match event {
             // After a power loss the log may differ from earlier events, so its batches are recorded, too.
             Event::Log { partition, change: change @ LogChange::Recovered { .. } } => {
@@ -131,12 +152,6 @@ impl Observer for BrokerRecorder {
                 self.common.goes_on_from(start);
                 event
             }
-            // A process goes on for a moment when its machine has stopped, and then reads what a power loss has left.
-            Event::Group { change: GroupChange::Loaded { .. }, .. }
-                if !self.machines.is_up(&self.node) =>
-            {
-                return;
-            }
             Event::Group { group, change } => match self.common.shown(&group, change) {
                 Some(change) => Event::Group { group, change },
                 None => return,
@@ -154,7 +169,7 @@ impl Observer for BrokerRecorder {
 
     /// Records decisions once: every broker reads every record, and the first one records it.
     fn observe_metadata(&self, offset: Offset, decisions: Vec<Event>) {
-        if self.common.is_news(offset) {
+        if !self.has_stopped() && self.common.is_news(offset) {
             decisions.into_iter().for_each(|event| self.record(event));
         }
     }
