@@ -13,6 +13,7 @@ pub(super) fn holds(guarantee: Guarantee, of: &str) -> Expectation {
         records: None,
         count: None,
         causes: Vec::new(),
+        except: Vec::new(),
         over: Tolerance::EverySeed,
         say: None,
     }

@@ -53,10 +53,13 @@ fn focused(shrunk: &Shrunk) -> Plan {
     let Anomaly::Violated(violated, cause) = shrunk.find.anomaly else {
         return Plan { expectations: Vec::new(), ..plan };
     };
-    let is_promised = plan.expectations.iter().any(|expectation| {
-        matches!(expectation, Expectation::Guarantee { guarantee, of, verdict: ExpectedVerdict::Holds, .. }
-            if *guarantee == violated && *of == shrunk.find.of)
+    let promised = plan.expectations.iter().find_map(|expectation| match expectation {
+        Expectation::Guarantee {
+            guarantee, of, verdict: ExpectedVerdict::Holds, except, ..
+        } if *guarantee == violated && *of == shrunk.find.of => Some(except.clone()),
+        _ => None,
     });
+    let is_promised = promised.is_some();
     plan.expectations = vec![Expectation::Guarantee {
         guarantee: violated,
         of: shrunk.find.of.clone(),
@@ -64,6 +67,7 @@ fn focused(shrunk: &Shrunk) -> Plan {
         records: None,
         count: None,
         causes: if is_promised { Vec::new() } else { vec![cause] },
+        except: promised.unwrap_or_default(),
         over: Tolerance::EverySeed,
         say: None,
     }];

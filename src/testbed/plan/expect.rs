@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use crate::named;
 
 use super::written::{Written, read, written};
-use super::{Cause, Guarantee, Span, whole::is_default};
+use super::{Cause, Exemption, Guarantee, Span, whole::is_default};
 
 /// A record in a log: `orders-0@2`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -314,6 +314,9 @@ pub enum Expectation {
         #[serde(default, rename = "cause", skip_serializing_if = "Vec::is_empty")]
         #[schemars(schema_with = "one_or_several")]
         causes: Vec<Cause>,
+        /// Known behaviours of Kafka. If these cover every violation, the expectation that the guarantee holds is still met.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        except: Vec<Exemption>,
         /// The seeds on which it must be met: "every-seed", "some-seed", "rate >= 0.2".
         #[serde(default, skip_serializing_if = "is_default")]
         over: Tolerance,

@@ -29,7 +29,8 @@ use retrial_types::{Offset, Timestamp, TopicPartition};
 /// Returns the history that the lines describe. `orders` has two partitions; `shop` and `till` send. `billing` has the
 /// members `billing/1` and `billing/2` and appends its effects. A line of its own changes that: `acks-1`, `upserts`, `produces` (to
 /// `refunds`), `reads-committed`, `keeps-a-minute` (`retention.ms`), `deletes-before-1` (an operator), `shares-an-instance-id`, `is-static`, `compacts-orders`, `is-a-program`, `hides-its-work`,
-/// `matches-once`, `is-eager`, `syncs-each-append`, `is-a-share-group` (with two deliveries at most). On the
+/// `matches-once`, `is-eager`, `syncs-each-append`, `is-a-share-group` (with two deliveries at most), `has-sessions` (of 45 s),
+/// `shop-is-a-program`, `on-apache-kafka`, `with-truncation` (or another historical behaviour). On the
 /// compacted topic the number of a record is its key, those of `eraser` are tombstones, and these stay for a minute.
 pub fn history_of(text: &str) -> History {
     let mut script = Script {
@@ -122,6 +123,12 @@ fn setup(text: &str) -> Setup {
         min_insync_replicas: 1,
         producer_id_expiration: Duration::from_secs(60),
         has_programs: says(text, "is-a-program") || says(text, "hides-its-work"),
+        apache_kafka: says(text, "on-apache-kafka"),
+        behaviours: text
+            .lines()
+            .filter_map(|it| Some(it.trim().strip_prefix("with-")?.into()))
+            .collect(),
+        longest_session: Duration::from_secs(if says(text, "has-sessions") { 45 } else { 0 }),
         ..Setup::default()
     }
 }

@@ -54,6 +54,11 @@ impl Expectations<'_> {
                 self.references.check(of, at.value("of"), guarantee.subjects(), found);
                 if *verdict == ExpectedVerdict::Holds {
                     only_of_violations(at, found);
+                } else if at.says("except") {
+                    let message = "`except` belongs to a guarantee that is expected to hold";
+                    found
+                        .add(at.entry("except"), message)
+                        .help("name the violation's `cause` instead");
                 }
                 let records = records.as_deref().unwrap_or_default();
                 self.references.records(records, at.value("records"), found);
