@@ -96,6 +96,7 @@ fn sans_io_rule(source: &Source) -> Vec<Breach> {
         "src/kafka/replica",
         "src/kafka/types",
         "src/testbed/checker",
+        "src/testbed/invariants",
     ];
     if !sans_io.iter().any(|place| source.is_in(place)) {
         return Vec::new();

@@ -151,7 +151,7 @@ impl<'a> Ledger<'a> {
             why.extend(self.replacement(partition, last, missed));
         }
         if let Some(passed) = passed.filter(|_| replaced) {
-            let replicas = self.index.replicas.partition(partition);
+            let replicas = self.index.invariants.replicas.partition(partition);
             let loss = replicas.and_then(|it| lost_by_election(it, offsets[0], passed));
             why.extend(loss.into_iter().flat_map(|loss| loss.why));
             why.sort_by_key(|evidence| evidence.event);

@@ -1,23 +1,20 @@
 //! Joins the model of a history with that of its replicas.
 
-use std::{cell::OnceCell, ops::Deref, sync::Arc};
+use std::{ops::Deref, sync::Arc};
 
 use retrial_history::{ClientEvent, History, ProgramEvent};
+use retrial_invariants::Invariants;
 pub(crate) use retrial_model::{A_MINUTE, Acked, Commit, FinalLog, first_after};
 use retrial_model::{HiddenWork, Model, NoEnd};
 use retrial_types::TopicPartition;
 
-use super::{faults::FaultModel, mistakes::Checked, replicas::ReplicaModel};
+use super::faults::FaultModel;
 
 /// The history and the tables that all checkers use.
 pub struct Index<'a> {
     model: Model<'a>,
     pub(super) fault_model: FaultModel,
-    /// The replicas and the quorum.
-    pub(super) replicas: ReplicaModel<'a>,
-    /// The mistakes that show in single events, and those that only the end shows. Each are searched when first needed.
-    pub(super) mistakes: OnceCell<Checked>,
-    pub(super) remains: OnceCell<Checked>,
+    pub(super) invariants: Invariants<'a>,
 }
 
 impl<'a> Deref for Index<'a> {
@@ -32,13 +29,7 @@ impl<'a> Index<'a> {
     /// Builds all tables.
     pub fn of(history: &'a History) -> Self {
         let model = Model::of(history);
-        Index {
-            fault_model: FaultModel::of(&model),
-            model,
-            replicas: ReplicaModel::of(history),
-            mistakes: OnceCell::new(),
-            remains: OnceCell::new(),
-        }
+        Index { fault_model: FaultModel::of(&model), model, invariants: Invariants::of(history) }
     }
 
     pub(super) fn is_of(partition: &TopicPartition, of: &str) -> bool {

@@ -1,17 +1,17 @@
 //! Judges a plan's expectations by a history.
 
 use retrial_history::{History, TrialEvent};
+use retrial_invariants::{Broken, Invariants};
 use retrial_plan::{
     Cause, Comparison, Expectation, ExpectedVerdict, Guarantee, Plan, RecordAt, Subject,
 };
 use retrial_types::SortedSet;
 
-use super::replication::{self, Broken};
+use super::replication;
 use super::verdict::{Verdict, Violation, ranges};
 use super::{
     agreement, causes::or_earlier_loss, commits, delivery::Ledger, effects, facts, index::Index,
-    liveness, mistakes, order, owners, polls, positions, rebalances, replicas::ReplicaModel,
-    survival, transactions, writes,
+    liveness, order, owners, polls, positions, rebalances, survival, transactions, writes,
 };
 
 /// The result of one expectation.
@@ -46,14 +46,14 @@ pub struct Judged {
 /// Judges the plan's expectations, the invariants, and whether the trial hung.
 pub fn judge_all(plan: &Plan, history: &History) -> Judged {
     if plan.expectations.is_empty() && !has_stood_still(history) {
-        let broken = replication::broken(history, &ReplicaModel::of(history));
+        let broken = Invariants::of(history).broken();
         return Judged { broken, ..Judged::default() };
     }
     let index = Index::of(history);
     Judged {
         judgements: expectations(plan, history, &index),
-        broken: replication::broken(history, &index.replicas),
-        hangs: liveness::hangs(&index),
+        broken: index.invariants.broken(),
+        hangs: index.invariants.hangs(&index),
     }
 }
 
@@ -114,10 +114,17 @@ fn subjects_of(plan: &Plan, guarantee: Guarantee) -> Vec<String> {
 fn expectations(plan: &Plan, history: &History, index: &Index<'_>) -> Vec<Judgement> {
     let all = plan.expectations.iter().enumerate();
     let judgements = all.map(|(number, expectation)| match expectation {
-        Expectation::Guarantee { guarantee, of, verdict, records, count, causes, .. } => {
+        Expectation::Guarantee {
+            guarantee, of, verdict, records, count, causes, except, ..
+        } => {
             let seen = check(index, *guarantee, of);
             let met = match (&seen, verdict) {
                 (Verdict::Holds { .. }, ExpectedVerdict::Holds) => true,
+                (Verdict::Violated { violations }, ExpectedVerdict::Holds) => {
+                    violations.iter().all(|violation| {
+                        except.iter().any(|it| index.invariants.covers(index, *it, of, violation))
+                    })
+                }
                 (Verdict::Violated { violations }, ExpectedVerdict::Violated) => {
                     concerns(violations, records.as_deref())
                         && count.as_ref().is_none_or(|count| compare(count, concerned(violations)))
@@ -153,11 +160,19 @@ pub fn check(index: &Index<'_>, guarantee: Guarantee, of: &str) -> Verdict {
         }
         (Verdict::Violated { violations }, _) if guarantee != Guarantee::ProtocolKept => {
             let violations = violations.into_iter().map(|it| or_earlier_loss(index, it));
-            let violations = violations.map(|it| mistakes::or_mistake(index, of, it)).collect();
+            let violations = violations.map(|it| or_protocol_violation(index, of, it)).collect();
             Verdict::Violated { violations }
         }
         (verdict, _) => verdict,
     }
+}
+
+/// Gives a violation the protocol violation that came before it as its cause.
+fn or_protocol_violation(index: &Index<'_>, of: &str, violation: Violation) -> Violation {
+    let Some(root) = index.invariants.root_of(index, of, &violation) else { return violation };
+    let mut more = root.why.clone();
+    more.retain(|evidence| violation.why.iter().all(|known| known.event != evidence.event));
+    Violation { cause: root.cause, ..violation }.with(more)
 }
 
 /// True if the guarantee asks on which records a program has worked.
@@ -224,7 +239,7 @@ fn judge_rest(index: &Index<'_>, guarantee: Guarantee, of: &str) -> Verdict {
         Guarantee::LastStableOffsetAdvances => at_end(transactions::last_stable_offset_advances),
         Guarantee::NoReadCycle => transactions::no_read_cycle(index),
         Guarantee::NoWriteCycle => at_end(|index, _| transactions::no_write_cycle(index)),
-        Guarantee::ProtocolKept => mistakes::protocol_kept(index),
+        Guarantee::ProtocolKept => replication::protocol_kept(index),
         Guarantee::OneHolder | Guarantee::AcknowledgedIsFinal | Guarantee::ProcessedInOrder => {
             unreachable!("`shares` has judged it")
         }

@@ -19,13 +19,11 @@ mod index;
 mod judge;
 mod leadership;
 mod liveness;
-mod mistakes;
 mod order;
 mod owners;
 mod polls;
 mod positions;
 mod rebalances;
-mod replicas;
 mod replication;
 mod shares;
 mod survival;
@@ -36,6 +34,7 @@ mod trial;
 mod verdict;
 mod writes;
 
+use retrial_invariants as replicas;
 use retrial_model::{
     self as compaction, self as damage, self as incarnations, self as loads, owed,
 };
@@ -43,8 +42,7 @@ use retrial_model::{
 pub use coverage::{CoverageGoal, reached};
 pub use index::Index;
 pub use judge::{Finding, Judged, Judgement, check, judge, judge_all, survey};
-pub use replicas::{Breach, Invariant};
-pub use replication::Broken;
+pub use retrial_invariants::{Broken, Invariant};
 pub use survival::lost_records;
 pub use trial::{Trial, TrialEnd, UnfiredStep};
 pub use verdict::{Evidence, Verdict, Violation};

@@ -1,12 +1,11 @@
 //! Checks that groups settle and do everything after the heal.
 
-use retrial_history::{ClientEvent, FinalEvent, GroupChange, TrialEvent};
-use retrial_plan::Cause;
+use retrial_history::{ClientEvent, FinalEvent, GroupChange};
 use retrial_types::{Offset, TopicPartition};
 
-use super::causes::{Queue, or_earlier_loss, why_behind, why_unsettled};
+use super::causes::{Queue, why_behind, why_unsettled};
+use super::index::Index;
 use super::verdict::{Verdict, Violation, at};
-use super::{index::Index, writes};
 
 /// Checks that every partition of a group's topics is committed to its end. What a member has read and not committed, it
 /// may have to read again.
@@ -91,31 +90,4 @@ pub(super) fn group_settles(index: &Index<'_>, group: &str) -> Verdict {
             Verdict::Violated { violations: vec![violation] }
         }
     }
-}
-
-/// Returns what a trial was waiting for when it stood still, if the history shows no reason for that. Then a client or a
-/// broker hangs.
-pub(super) fn hangs(index: &Index<'_>) -> Option<String> {
-    let what = index.history.events.iter().rev().find_map(|event| match event.kind.trial() {
-        Some(TrialEvent::StoodStill { what }) => Some(what),
-        _ => None,
-    })?;
-    let setup = &index.history.setup;
-    let mut groups = setup.groups.iter().filter(|(_, group)| !group.reader);
-    let programs = setup.producers.keys();
-    let mut programs = programs.filter(|it| index.group_of(it).is_none() && index.is_running(it));
-    let hangs = groups.any(|(name, _)| {
-        is_unexplained(index, lag_drains(index, name))
-            || is_unexplained(index, group_settles(index, name))
-    }) || programs.any(|name| {
-        let accepted = writes::accepted(index, name);
-        !matches!(accepted, Verdict::Violated { .. }) || is_unexplained(index, accepted)
-    });
-    hangs.then(|| what.to_string())
-}
-
-/// True if the verdict names a breach for which the history shows no cause.
-fn is_unexplained(index: &Index<'_>, verdict: Verdict) -> bool {
-    let Verdict::Violated { violations } = verdict else { return false };
-    violations.into_iter().any(|it| or_earlier_loss(index, it).cause == Cause::Unexplained)
 }

@@ -42,14 +42,6 @@ impl<'a> Cursors<'a> {
     ) -> Option<(Offset, EventId)> {
         self.0.insert((&poll.node, &record.partition), (record.offset + 1, poll.id))
     }
-
-    pub(super) fn of(
-        &self,
-        node: &'a NodeName,
-        partition: &'a TopicPartition,
-    ) -> Option<(Offset, EventId)> {
-        self.0.get(&(node, partition)).copied()
-    }
 }
 
 /// Checks that the offsets a consumer receives rise between assignments and seeks.

@@ -20,13 +20,6 @@ pub(super) fn follow_commits(index: &Index<'_>, group: &str) -> Verdict {
     Verdict::of(index, account.examined, account.violations, nothing)
 }
 
-/// Returns the first time that a coordinator loaded another offset than the last accepted one, for no reason.
-pub(super) fn wrong_load(index: &Index<'_>, group: &str) -> Option<Violation> {
-    // The history does not show what an operator has asked of a coordinator that died before its answer.
-    index.history.setup.groups.get(group).filter(|it| it.deleted_by.is_empty())?;
-    Account::of(index, group).wrong_load
-}
-
 /// The commits that a group's coordinators accepted for one partition.
 #[derive(Default)]
 struct Commits {
@@ -66,7 +59,6 @@ struct Account<'a> {
     members: SortedMap<&'a NodeName, SortedSet<&'a str>>,
     examined: u64,
     violations: Vec<Violation>,
-    wrong_load: Option<Violation>,
 }
 
 impl<'a> Account<'a> {
@@ -83,7 +75,6 @@ impl<'a> Account<'a> {
             members: SortedMap::new(),
             examined: 0,
             violations: Vec::new(),
-            wrong_load: None,
         };
         index.history.events.iter().for_each(|event| account.take(event));
         account
@@ -103,12 +94,6 @@ impl<'a> Account<'a> {
     }
 
     fn take_of_group(&mut self, event: &'a Event, change: &'a GroupChange) {
-        if let GroupChange::Loaded { offsets: Some(loaded), .. } = change
-            && self.wrong_load.is_none()
-            && !self.index.is_stale(event.id)
-        {
-            self.wrong_load = self.check_load(event, &loaded.committed);
-        }
         match change {
             GroupChange::Loaded { members, .. }
             | GroupChange::Generation { members, .. }
@@ -214,28 +199,6 @@ impl<'a> Account<'a> {
         let what = format!("{group} accepted a commit of {client}, which is not a member");
         let violation = Violation::new("foreign-commit", what, Cause::UnfencedCommit);
         self.violations.push(violation.because(event.id, format!("{} accepted it", event.node)));
-    }
-
-    fn check_load(&self, event: &Event, loaded: &[OffsetReach]) -> Option<Violation> {
-        let group = self.group;
-        self.commits.iter().find_map(|(partition, commits)| {
-            let (since, last) = *commits.accepted.last()?;
-            let offset = loaded.iter().find(|it| it.partition == **partition).map(|it| it.offset);
-            // A coordinator deletes the offsets of a topic that is made again when it learns of the first one's end.
-            if offset.is_some_and(|it| it == last || commits.may_have(it))
-                || self.index.incarnations.was_made_again(partition)
-                || why_commit_lost(self.index, group, partition, since, event.id).cause
-                    != Cause::Unexplained
-            {
-                return None;
-            }
-            let found = offset.map_or_else(|| "none".into(), |offset| offset.to_string());
-            let says = format!("{} loaded {found}", event.node);
-            let what = format!("{group} committed offset {last} of {partition}, but {says}");
-            let violation = Violation::new("lost-commit", what, Cause::WrongCommittedOffset)
-                .because(since, format!("{group}'s commit of offset {last} was accepted"));
-            Some(violation.because(event.id, says).of([at(partition, last)]))
-        })
     }
 
     fn check_position(

@@ -1,48 +1,17 @@
 //! Judges guarantees about replicas, and the invariants that hold in every trial.
 
-use std::sync::Arc;
-
-use retrial_history::{Event, EventId, History, RecordId};
+use retrial_history::{Event, EventId, RecordId};
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
 use super::causes::{Reason, why_vanished};
 use super::index::{Acked, Index};
-use super::replicas::{Breach, Invariant, METADATA, ReplicaModel};
-use super::verdict::{Breaches, Evidence, Verdict, Violation, at};
-use super::{compaction::may_remove, mistakes::above_high_watermark, survival::instead};
+use super::replicas::{Invariant, METADATA, above_high_watermark};
+use super::verdict::{Breaches, Verdict, Violation, at};
+use super::{compaction::may_remove, survival::instead};
 
 /// The name in `of` of a guarantee about the whole cluster.
 const CLUSTER: &str = "cluster";
-
-/// An invariant that broke although no setting, fault or historical behaviour permits it. This is a bug in the system
-/// under test, or in the testbed.
-#[derive(Clone, PartialEq, Eq, Debug)]
-#[allow(missing_docs)]
-pub struct Broken {
-    pub invariant: Invariant,
-    pub what: Arc<str>,
-    /// The chain of events that shows it, oldest first.
-    pub why: Vec<Evidence>,
-    /// Number of further breaches.
-    pub more: u64,
-}
-
-/// Returns the first breach without an excuse. With a historical behaviour switched on it returns none, because
-/// invariants may then break and the guarantees report it. The same goes for Apache Kafka, of which not all is seen.
-pub(super) fn broken(history: &History, replicas: &ReplicaModel<'_>) -> Option<Broken> {
-    if history.setup.has_past_bugs() || history.setup.apache_kafka {
-        return None;
-    }
-    let mut unexcused = replicas.breaches().iter().filter(|breach| !breach.excused);
-    let Breach { invariant, violation, .. } = unexcused.next()?;
-    Some(Broken {
-        invariant: *invariant,
-        what: Arc::clone(&violation.what),
-        why: violation.why.clone(),
-        more: unexcused.count() as u64,
-    })
-}
 
 fn is_of(partition: &TopicPartition, of: &str) -> bool {
     of == CLUSTER || Index::is_of(partition, of)
@@ -50,18 +19,19 @@ fn is_of(partition: &TopicPartition, of: &str) -> bool {
 
 /// Judges some invariants for the partitions that `of` names.
 fn invariants(index: &Index<'_>, wanted: &[Invariant], of: &str, nothing: &str) -> Verdict {
-    let replicas = &index.replicas;
-    let mut violations = Vec::new();
-    for breach in replicas.breaches() {
-        if wanted.contains(&breach.invariant) && is_of(&breach.partition, of) {
-            violations.push(breach.violation.clone());
-        }
-    }
-    let mut examined = 0;
-    for partition in replicas.partitions().filter(|partition| is_of(partition.id, of)) {
-        examined += wanted.iter().map(|one| partition.examined(*one)).sum::<u64>();
-    }
+    let (examined, violations) = index.invariants.replicas.select(wanted, |it| is_of(it, of));
     Verdict::of(index, examined, violations, nothing)
+}
+
+/// Checks that brokers, coordinators and simulated clients kept the protocol.
+pub(super) fn protocol_kept(index: &Index<'_>) -> Verdict {
+    let report = index.invariants.protocol(index);
+    let exempted = report.exempted.iter().map(|(exemption, uses)| format!("{uses} {exemption}"));
+    let exempted = exempted.collect::<Vec<_>>().join(", ");
+    let violations = Vec::from_iter(report.violation);
+    Verdict::of(index, report.examined, violations, "nothing was written or read").besides(
+        (report.examined > 0 && !exempted.is_empty()).then(|| format!("exempted: {exempted}")),
+    )
 }
 
 /// Checks that replicas agree below their high watermarks, one leads per epoch, and logs are equal in the end.

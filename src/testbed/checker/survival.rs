@@ -1,7 +1,7 @@
 //! Checks that acked records survive in the log, and that one send is one record.
 
 use retrial_history::{Event, EventId, History, RecordId};
-use retrial_plan::Cause;
+use retrial_invariants::deleted_too_early;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -16,7 +16,7 @@ use super::verdict::{Breaches, Verdict, Violation, at};
 /// - On a compacted topic only the last value of a key must survive, and a tombstone for `delete.retention.ms`.
 /// - A send with acks=0 was promised nothing.
 pub(super) fn acked_records(index: &Index<'_>, of: &str) -> Verdict {
-    let mut violations = deleted_too_early(index, Some(of));
+    let mut violations = deleted_too_early(index, |acked| is_of(acked, of));
     let mut examined = violations.len() as u64;
     let mut breaches = Breaches::new();
     for (acked, log) in owed(index).filter(|(acked, _)| is_of(acked, of)) {
@@ -45,48 +45,9 @@ pub(super) fn acked_records(index: &Index<'_>, of: &str) -> Verdict {
     Verdict::of(index, examined, violations, nothing).besides(deleted)
 }
 
-/// Returns the records that retention or an operator's order deleted too early: those of `of`, or all.
-pub(super) fn deleted_too_early(index: &Index<'_>, of: Option<&str>) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
-    for acked in index.acked.iter().filter(|acked| of.is_none_or(|of| is_of(acked, of))) {
-        if let Some(deleted) = deleted_early(index, acked) {
-            let cause = Cause::DeletedEarly;
-            let place = at(acked.partition, acked.offset);
-            let key = (acked.partition, cause, Some(deleted));
-            breaches.add(key, place.clone(), || {
-                let node = &index.history.event(deleted).node;
-                let topic = &index.history.setup.topics[&acked.partition.topic.0];
-                let by = if topic.deleted_before.is_some() { "DeleteRecords" } else { "retention" };
-                let what = format!("{} was acked at {place} and deleted too early", acked.record);
-                Violation::new("lost-write", what, cause)
-                    .because(acked.event, format!("{} was acked at {place}", acked.record))
-                    .because(deleted, format!("{by} on {node} deleted it before its time"))
-                    .of([place.clone()])
-            });
-        }
-    }
-    breaches.into_violations()
-}
-
 /// True if `of` names the record's producer, topic or partition.
 fn is_of(acked: &Acked<'_>, of: &str) -> bool {
     *acked.record.producer == *of || Index::is_of(acked.partition, of)
-}
-
-/// Returns the event by which retention deleted the record before `retention.ms` had passed since it was sent, or an
-/// operator's order deleted more than it named.
-fn deleted_early(index: &Index<'_>, acked: &Acked<'_>) -> Option<EventId> {
-    let topic = index.history.setup.topics.get(&acked.partition.topic.0)?;
-    let incarnation = index.incarnations.at(acked.partition, acked.event);
-    let deleted = incarnation.expiry_of(acked.offset)?;
-    if let Some(before) = topic.deleted_before {
-        return (acked.offset >= before).then_some(deleted);
-    }
-    let kept = topic.retention?.as_nanos();
-    // An offset may have had another record before. With acks=0 the offset is not known.
-    let sent = index.sent(acked.record).filter(|sent| deleted > *sent)?;
-    let [sent, gone] = [sent, deleted].map(|id| index.history.event(id).at);
-    (acked.offset >= Offset(0) && u128::from(gone - sent) < kept).then_some(deleted)
 }
 
 /// Returns the acked records that retention, an operator or a topic's deletion did not remove, with their logs.

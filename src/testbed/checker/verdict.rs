@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use retrial_history::EventId;
-use retrial_plan::{Cause, RecordAt};
-use retrial_types::SortedMap;
+pub(super) use retrial_invariants::{Breaches, at, ranges};
+pub use retrial_invariants::{Evidence, Violation};
 
-use super::{causes::Reason, faults::FaultModel, index::Index};
+use super::{faults::FaultModel, index::Index};
 
 /// The result of judging one guarantee. Unknown never counts as holds.
 #[derive(Clone, PartialEq, Debug)]
@@ -27,57 +26,6 @@ pub enum Verdict {
         /// True if there was something to judge.
         is_open: bool,
     },
-}
-
-/// One breach of a guarantee.
-#[derive(Clone, PartialEq, Debug)]
-#[allow(missing_docs)]
-pub struct Violation {
-    /// Jepsen's name for it: `lost-write`, `duplicate`, `poll-skip`, ...
-    pub anomaly: Arc<str>,
-    /// A sentence: `shop#11 was acked at orders-0@11 and is not in the log`.
-    pub what: Arc<str>,
-    pub records: Vec<RecordAt>,
-    pub cause: Cause,
-    /// The shortest chain of events that shows it, oldest first.
-    pub why: Vec<Evidence>,
-}
-
-/// A link of the chain: an event and its meaning here.
-#[derive(Clone, PartialEq, Eq, Debug)]
-#[allow(missing_docs)]
-pub struct Evidence {
-    pub event: EventId,
-    pub says: Arc<str>,
-}
-
-impl Violation {
-    pub(super) fn new(anomaly: &str, what: impl Into<Arc<str>>, reason: impl Into<Reason>) -> Self {
-        let Reason { cause, why } = reason.into();
-        Violation { anomaly: anomaly.into(), what: what.into(), records: Vec::new(), cause, why }
-    }
-
-    pub(super) fn of(mut self, records: impl IntoIterator<Item = RecordAt>) -> Self {
-        self.records.extend(records);
-        self
-    }
-
-    /// Adds a link to the chain, which is in the order of events.
-    pub(super) fn because(self, event: EventId, says: impl Into<Arc<str>>) -> Self {
-        self.with([Evidence::new(event, says)])
-    }
-
-    pub(super) fn with(mut self, why: impl IntoIterator<Item = Evidence>) -> Self {
-        self.why.extend(why);
-        self.why.sort_by_key(|evidence| evidence.event);
-        self
-    }
-}
-
-impl Evidence {
-    pub(super) fn new(event: EventId, says: impl Into<Arc<str>>) -> Self {
-        Evidence { event, says: says.into() }
-    }
 }
 
 impl Verdict {
@@ -132,62 +80,4 @@ impl Verdict {
             ) => Verdict::Holds { examined: a.max(b), under, besides: besides.or(other) },
         }
     }
-}
-
-/// Breaches grouped by a common key. The first of a group gives its chain of events; the others add their records.
-pub(super) struct Breaches<K>(SortedMap<K, (Violation, u64)>);
-
-impl<K: Ord> Breaches<K> {
-    pub(crate) fn new() -> Self {
-        Breaches(SortedMap::new())
-    }
-
-    pub(crate) fn add(
-        &mut self,
-        key: K,
-        record: impl Into<Option<RecordAt>>,
-        make: impl FnOnce() -> Violation,
-    ) {
-        if let Some((violation, more)) = self.0.get_mut(&key) {
-            violation.records.extend(record.into());
-            *more += 1;
-        } else {
-            self.0.insert(key, (make(), 0));
-        }
-    }
-
-    pub(crate) fn into_violations(self) -> Vec<Violation> {
-        let mut violations = Vec::new();
-        for (mut violation, more) in self.0.into_values() {
-            if more > 0 {
-                violation.what = format!("{}, and {more} more like it", violation.what).into();
-            }
-            violations.push(violation);
-        }
-        violations
-    }
-}
-
-/// Returns a record's place, which sentences show as `orders-0@2`.
-pub(super) fn at(
-    partition: &retrial_types::TopicPartition,
-    offset: retrial_types::Offset,
-) -> RecordAt {
-    RecordAt { partition: partition.clone(), offset }
-}
-
-/// Writes offsets as ranges: `2..4`, `0, 2..3`.
-pub(super) fn ranges(offsets: impl IntoIterator<Item = i64>) -> String {
-    let mut ranges: Vec<(i64, i64)> = Vec::new();
-    for offset in offsets {
-        match ranges.last_mut() {
-            Some((_, last)) if *last + 1 == offset => *last = offset,
-            _ => ranges.push((offset, offset)),
-        }
-    }
-    let texts = ranges.into_iter().map(|(first, last)| match first == last {
-        true => first.to_string(),
-        false => format!("{first}..{last}"),
-    });
-    texts.collect::<Vec<_>>().join(", ")
 }

@@ -129,6 +129,7 @@ fn setup(text: &str) -> Setup {
             .filter_map(|it| Some(it.trim().strip_prefix("with-")?.into()))
             .collect(),
         longest_session: Duration::from_secs(if says(text, "has-sessions") { 45 } else { 0 }),
+        programs: Vec::from_iter(says(text, "shop-is-a-program").then(|| "shop".into())),
         ..Setup::default()
     }
 }

@@ -7,17 +7,17 @@ use retrial_history::{
     ClientEvent, DecisionReason, Event, EventId, EventKind, LeaveReason, MachineEvent, NO_ANSWER,
     NodeName, PROGRAM_FAILED, PositionReason, ProgramEvent, TransactionChange, UNTRACED_EFFECT,
 };
+use retrial_invariants::{stale_commit, unassigned};
 use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
 
 use super::{
     Reason,
     lost::why_commit_lost,
-    members::{absent_static_member, dead_member, stale_commit},
+    members::{absent_static_member, dead_member},
     never::reset_past,
     tenures::withdrawal,
     transactions::why_outdated,
-    unassigned::why_unassigned,
     words::{reason, shown},
 };
 use crate::loads::OFFSETS_TOPIC;
@@ -49,7 +49,7 @@ pub(crate) fn why_behind(
         .or_else(|| without_leader(index, partition))
         .or_else(|| dead_member(index, group))
         .or_else(|| stale_commit(index, group, partition))
-        .or_else(|| why_unassigned(index, group, partition))
+        .or_else(|| Some(Reason::new(Cause::NeverAssigned, unassigned(index, group, partition)?.1)))
         .or_else(|| {
             let reasons = [reset, obstacle(index, group, since)].into_iter().flatten();
             reasons.min_by_key(|reason| reason.why.first().map(|first| first.event))
@@ -100,7 +100,7 @@ pub(crate) fn why_unsettled(index: &Index<'_>, group: &str) -> Reason {
 
 /// Checks whether the partition, or one in which commits are kept, has no leader.
 fn without_leader(index: &Index<'_>, partition: &TopicPartition) -> Option<Reason> {
-    let mut all = index.replicas.partitions();
+    let mut all = index.invariants.replicas.partitions();
     all.find_map(|it| {
         let since = it
             .leaderless()

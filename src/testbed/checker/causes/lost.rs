@@ -13,7 +13,7 @@ use retrial_types::{Offset, TopicPartition};
 use super::Reason;
 use super::words::{reason, said, shown};
 use crate::loads::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use crate::replicas::{Breach, Invariant, LostByElection, METADATA, lost_by_election};
+use crate::replicas::{Invariant, InvariantViolation, LostByElection, METADATA, lost_by_election};
 use crate::{Evidence, Violation, damage::damage_before, index::Index, verdict::at};
 
 /// The loss of a record.
@@ -30,7 +30,7 @@ pub(crate) fn why_lost(
     offset: Offset,
     since: EventId,
 ) -> Loss {
-    let replicas = index.replicas.partition(partition);
+    let replicas = index.invariants.replicas.partition(partition);
     let election = replicas.and_then(|replicas| lost_by_election(replicas, offset, since));
     if let Some(LostByElection { cause, election, why }) = election {
         // The new leader may have had the record, and lost it to damage.
@@ -107,14 +107,18 @@ pub(crate) fn why_vanished(
     offset: Offset,
     since: EventId,
 ) -> Reason {
-    let shown = index.replicas.breaches().iter().find(|Breach { invariant, violation, .. }| {
-        *invariant == Invariant::ReplicasAgree
-            && violation.cause == Cause::ShownBeforeTruncation
-            && violation.records.contains(&at(partition, offset))
-            && violation.why.iter().any(|evidence| evidence.event <= since)
-    });
+    let shown = index.invariants.replicas.violations().iter().find(
+        |InvariantViolation { invariant, violation, .. }| {
+            *invariant == Invariant::ReplicasAgree
+                && violation.cause == Cause::ShownBeforeTruncation
+                && violation.records.contains(&at(partition, offset))
+                && violation.why.iter().any(|evidence| evidence.event <= since)
+        },
+    );
     match shown {
-        Some(Breach { violation, .. }) => Reason::new(violation.cause, violation.why.clone()),
+        Some(InvariantViolation { violation, .. }) => {
+            Reason::new(violation.cause, violation.why.clone())
+        }
         None => why_lost(index, partition, offset, since).reason,
     }
 }
@@ -205,7 +209,7 @@ pub(crate) fn or_earlier_loss(index: &Index<'_>, violation: Violation) -> Violat
     if violation.cause != Cause::Unexplained {
         return violation;
     }
-    let breaches = index.replicas.breaches().iter();
+    let breaches = index.invariants.replicas.violations().iter();
     let mut losses = breaches.filter(|breach| breach.invariant == Invariant::CommittedStays);
     let found = losses.find_map(|loss| {
         let evidence = loss.violation.why.last()?;
@@ -217,7 +221,7 @@ pub(crate) fn or_earlier_loss(index: &Index<'_>, violation: Violation) -> Violat
             internal if internal.starts_with("__") => is_earlier,
             _ => own.any(|record| record.offset >= first),
         };
-        (is_related && loss.excused).then(|| (loss.violation.cause, evidence.clone()))
+        (is_related && loss.exemption.is_some()).then(|| (loss.violation.cause, evidence.clone()))
     });
     match found {
         Some((cause, evidence)) => Violation { cause, ..violation }.with([evidence]),

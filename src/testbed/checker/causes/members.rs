@@ -1,8 +1,8 @@
 //! Says how a member holds its group up, although the member does nothing any more.
 
-use retrial_history::{ClientEvent, Event, GroupChange, MachineEvent, ProgramEvent};
+use retrial_history::{Event, GroupChange, MachineEvent};
 use retrial_plan::Cause;
-use retrial_types::{SortedMap, TopicPartition};
+use retrial_types::SortedMap;
 
 use super::Reason;
 use crate::{Evidence, index::Index};
@@ -52,42 +52,4 @@ pub(super) fn absent_static_member(index: &Index<'_>, group: &str) -> Option<Rea
         u128::from(history.events.last()?.at - stop.at) < history.setup.longest_session.as_nanos();
     let says = format!("{} stopped, and stays a static member until its session ends", stop.node);
     is_kept.then(|| Reason::new(Cause::DeadMemberKept, [Evidence::new(stop.id, says)]))
-}
-
-/// Checks whether the last commit undid a later one, although its sender had not read the partition since. If both are of one
-/// member, a request was late.
-pub(super) fn stale_commit(
-    index: &Index<'_>,
-    group: &str,
-    partition: &TopicPartition,
-) -> Option<Reason> {
-    let commits: Vec<_> =
-        index.commits_in(group, partition, index.incarnations.last(partition)).collect();
-    let last = commits.last()?;
-    let undone = commits.iter().rfind(|commit| commit.upto > last.upto)?;
-    let mut between =
-        index.history.events.get(undone.event.0 as usize..last.event.0 as usize)?.iter();
-    let has_read = |event: &Event| match (event.kind.program(), event.kind.client()) {
-        (Some(ProgramEvent::Polled { records }), _) => {
-            records.iter().any(|it| it.partition == *partition)
-        }
-        (_, Some(ClientEvent::PositionSet { partition: of, offset, .. })) => {
-            of == partition && *offset == last.upto
-        }
-        // A member that undoes its own commit by a later call means to.
-        (_, Some(ClientEvent::CommitInvoked { offsets, .. })) if undone.member == last.member => {
-            offsets.iter().any(|it| it.partition == *partition && it.offset == last.upto)
-        }
-        _ => false,
-    };
-    let is_stale = index.group_of(last.member) == Some(group)
-        && !between.any(|event| *event.node == *last.member && has_read(event));
-    let why = [
-        Evidence::new(undone.event, format!("{} committed offset {}", undone.member, undone.upto)),
-        Evidence::new(
-            last.event,
-            format!("{} committed the older offset {}", last.member, last.upto),
-        ),
-    ];
-    is_stale.then(|| Reason::new(Cause::StaleCommit, why))
 }

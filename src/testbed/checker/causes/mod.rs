@@ -24,11 +24,9 @@ mod lost;
 mod members;
 mod never;
 mod order;
-mod reason;
 mod refused;
 mod shares;
 mod transactions;
-mod unassigned;
 mod words;
 
 pub(crate) use again::{Again, Doing, Repetition, why_again};
@@ -37,12 +35,10 @@ pub(crate) use delays::Delays;
 pub(crate) use lost::{Loss, or_earlier_loss, why_commit_lost, why_lost, why_vanished, wiped};
 pub(crate) use never::{Missed, why_begun_behind, why_committed, why_never};
 pub(crate) use order::{why_doubled, why_out_of_order};
-pub(crate) use reason::Reason;
 pub(crate) use refused::{GivenUp, why_given_up, why_never_sent, why_not_started, why_uncommitted};
+pub(crate) use retrial_invariants::Reason;
 use retrial_model as tenures;
 pub(crate) use retrial_model::{Hold, withdrawal};
 pub(crate) use shares::Queue;
-pub(crate) use transactions::{
-    may_forget_producer, refused_marker, why_it_counts, why_it_is_aborted,
-};
+pub(crate) use transactions::{why_it_counts, why_it_is_aborted};
 pub(crate) use words::{said, said_end, shown};

@@ -114,7 +114,7 @@ pub(crate) fn lost_before(
     commit: EventId,
 ) -> Option<LostByElection> {
     index.sent(acked.record).filter(|sent| *sent > commit)?;
-    lost_by_election(index.replicas.partition(acked.partition)?, acked.offset, commit)
+    lost_by_election(index.invariants.replicas.partition(acked.partition)?, acked.offset, commit)
 }
 
 /// Returns how the log lost another record that the group had received at this offset before `passed`.
@@ -131,7 +131,7 @@ fn lost_in_place(
     let entries = index.ledgers.group(group)?.get(partition)?.get(&offset)?;
     let polls = entries.iter().flat_map(|entry| &entry.delivered);
     let poll = polls.filter(|poll| (created..passed).contains(*poll)).max()?;
-    lost_by_election(index.replicas.partition(partition)?, offset, *poll)
+    lost_by_election(index.invariants.replicas.partition(partition)?, offset, *poll)
 }
 
 /// Returns why a commit passed a record that was not done yet. `delivered` is the last poll before it that returned the

@@ -6,12 +6,13 @@
 use retrial_history::{
     Event, EventId, Failure, Loss, MachineEvent, Outcome, ProgramEvent, RecordId, TransactionResult,
 };
+use retrial_invariants::refused_marker;
 use retrial_plan::Cause;
 use retrial_types::TopicPartition;
 use rustc_hash::FxHashMap as HashMap;
 
 use super::delays::{Delays, Retry};
-use super::transactions::{refused_marker, why_outdated};
+use super::transactions::why_outdated;
 use super::words::{is_held_up, said_end, shown};
 use super::{Reason, lost::loss_of_identity};
 use crate::{Evidence, index::Index, transactions::Transaction};

@@ -1,11 +1,11 @@
 //! Says why a transaction did not end as its program was told, and what its end did to a group.
 
 use retrial_history::{
-    ClientEvent, DecisionReason, Event, EventId, Failure, FaultKind, NodeName, TransactionChange,
-    TransactionResult,
+    ClientEvent, DecisionReason, Event, EventId, NodeName, TransactionChange, TransactionResult,
 };
+use retrial_invariants::may_forget_producer;
 use retrial_plan::Cause;
-use retrial_types::{Offset, SortedMap, TopicPartition};
+use retrial_types::{Offset, TopicPartition};
 
 use super::Reason;
 use crate::index::Index;
@@ -211,30 +211,6 @@ pub(super) fn why_outdated(
     is_replaced.then(|| (Cause::Fenced, Evidence::new(event, says)))
 }
 
-/// Returns the error because of which the producer's transaction before this moment still lacks a marker. The records of
-/// its next transaction have to wait for that.
-pub(crate) fn refused_marker<'a>(
-    index: &Index<'a>,
-    node: &str,
-    then: EventId,
-) -> Option<(&'a Event, &'a Failure)> {
-    let initialised = &index.transactions.initialised;
-    let (.., id) = initialised.iter().rfind(|(event, by, _)| *event < then && ***by == *node)?;
-    let mut refused = SortedMap::new();
-    for event in index.transactions.coordinated.iter().take_while(|event| event.id < then) {
-        match event.kind.transaction().filter(|(of, _)| ***of == **id) {
-            Some((_, TransactionChange::MarkerRefused { partition, error })) => {
-                refused.insert(partition, (*event, error));
-            }
-            Some((_, TransactionChange::MarkerWritten { partition })) => {
-                refused.remove(partition);
-            }
-            _ => {}
-        }
-    }
-    refused.into_values().min_by_key(|(event, _)| event.id)
-}
-
 /// Returns how a coordinator ended the transaction in which a program had an error, before the program asked for that.
 fn ended_before(index: &Index<'_>, node: &NodeName, error: EventId) -> Option<(Cause, Evidence)> {
     let transaction = index.transactions.at(node, error)?;
@@ -252,17 +228,4 @@ fn ended_before(index: &Index<'_>, node: &NodeName, error: EventId) -> Option<(C
         DecisionReason::Replaced => return None,
     };
     Some((cause, Evidence::new(event, says)))
-}
-
-/// True if the partition's leader may no longer know a producer that has been idle there for so many nanoseconds.
-pub(crate) fn may_forget_producer(
-    index: &Index<'_>,
-    partition: &TopicPartition,
-    idle: u64,
-) -> bool {
-    // Half of the time, because the timestamps of records decide.
-    index.is_compacted(partition)
-        || index.incarnations.was_made_again(partition)
-        || u128::from(idle) >= index.history.setup.producer_id_expiration.as_nanos() / 2
-        || index.has_fault(FaultKind::MovedClock)
 }

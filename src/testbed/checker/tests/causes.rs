@@ -191,6 +191,7 @@ const AGAIN: &str = "
     = reprocessed-after-restart billing processed-at-most-once 0@0
 
     # a commit that the coordinator has forgotten or lost
+    c makes O b1
     billing/1 starts 0 committed
     billing/1 polls 0
     billing/1 processes 0

@@ -3,17 +3,17 @@
 use retrial_plan::Cause;
 
 use super::{history_of, is_told, judge_stories};
-use crate::{Breach, Index, Invariant};
+use crate::{Index, Invariant, replicas::InvariantViolation};
 
-fn broke(lines: &str) -> Vec<Breach> {
+fn broke(lines: &str) -> Vec<InvariantViolation> {
     let history = history_of(lines);
-    Index::of(&history).replicas.breaches().to_vec()
+    Index::of(&history).invariants.replicas.violations().to_vec()
 }
 
 /// Returns the invariants that broke, each with its cause, and a `!` if nothing excuses it.
 fn told(lines: &str) -> Vec<String> {
-    let tell = |breach: &Breach| {
-        let sign = if breach.excused { "" } else { "!" };
+    let tell = |breach: &InvariantViolation| {
+        let sign = if breach.exemption.is_some() { "" } else { "!" };
         format!("{sign}{} {:?}", breach.invariant, breach.violation.cause)
     };
     broke(lines).iter().map(tell).collect()
@@ -89,19 +89,18 @@ const REPLICAS: &str = "
     # It need not keep what a deposed leader has shown after an unclean election.
     c shrinks b3; c elects b3 unclean; b3 leads 1@2; b1 writes 2 0; b2 copies 2 0; b1 shows 3; b2 cuts 3..2 =>
 
-    # A recovery finds what was synced, unless the disk lied or the process reached it no more.
+    # A recovery finds what was synced, unless the disk lied.
     b2 syncs 2; b2 loses-power; b2 boots; b2 recovers 1 => !synced-stays Unexplained
-    b2 syncs 1; b2 loses-power; b2 syncs 2; b2 boots; b2 recovers 1 =>
     b2 syncs 2; c assigns b1,b3; c assigns b1,b2,b3; b2 crashes; b2 boots; b2 recovers 0 =>
     b2 lies; b2 syncs 2; b2 loses-power; b2 boots; b2 recovers 1 =>
 
     # Only compaction leaves a gap.
     b2 finds 0 0 + 2 0 => !no-gap Unexplained
     b1 compacts 2; b2 finds 0 0 + 2 0 =>
-    # A power loss may leave one in a compacted log.
-    compacts-orders; b2 loses-power; b2 boots; b2 finds 0 0 + 2 0 => no-gap UnflushedPowerLoss
+    # A power loss leaves none in a compacted log either.
+    compacts-orders; b2 loses-power; b2 boots; b2 finds 0 0 + 2 0 => !no-gap Unexplained
     compacts-orders; b2 crashes; b2 boots; b2 finds 0 0 => !no-gap Unexplained
-    # So may one within a truncation.
+    # One within a truncation may.
     b1 writes 2..4 0; b2 copies 2..4 0; b2 cuts 5..2; b2 loses-power; b2 finds 0..2 0 + 4 0 =>
     b1 writes 2..4 0; b2 copies 2..4 0; b2 cuts 5..2; b2 finds 0..2 0 + 4 0 => !no-gap Unexplained
 
@@ -319,7 +318,7 @@ fn a_follower_that_sleeps_through_epochs_is_a_stale_one() {
         b3 copies 3 2
         b3 shows 4";
     let history = history_of(&format!("{BEGIN}{lines}"));
-    let breaches = Index::of(&history).replicas.breaches().to_vec();
+    let breaches = Index::of(&history).invariants.replicas.violations().to_vec();
     let [breach] = &breaches[..] else { panic!("{breaches:?}") };
     assert_eq!(breach.violation.cause, Cause::StaleFollower);
     let told = [

@@ -17,7 +17,7 @@ pub(super) use isolation::only_committed;
 pub(super) use open::{last_stable_offset_advances, none_left_open, why_unreadable};
 pub(super) use order::one_after_the_other;
 pub(super) use reached::reached;
-pub(super) use retrial_model::{Append, Promise, Transaction};
+pub(super) use retrial_model::{Promise, Transaction};
 pub(super) use uncommitted::uncommitted;
 
 /// Returns the beginning of a transaction, and its end as its program knows it.

@@ -1,0 +1,197 @@
+//! Finds the ways in which Apache Kafka and its clients leave a partition of a stable group without an owner, or with two.
+
+use retrial_history::{ClientEvent, Event, EventId, FaultKind, GroupChange, MachineEvent};
+use retrial_model::{END, Model};
+use retrial_plan::Exemption;
+use retrial_types::TopicPartition;
+
+use crate::violation::{Evidence, Violation};
+
+/// The two events that show an exemption.
+type Shown = Option<[Evidence; 2]>;
+
+/// For so many nanoseconds after a link was slowed a request may still arrive that its sender has given up.
+const STILL_LATE: u64 = 10_000_000_000;
+
+/// Returns why no member of the stable group gets the partition, if Kafka is known to do that.
+pub fn unassigned(
+    model: &Model<'_>,
+    group: &str,
+    partition: &TopicPartition,
+) -> Option<(Exemption, [Evidence; 2])> {
+    type Check = fn(&Model<'_>, &str, &TopicPartition) -> Shown;
+    let checks: [(Exemption, Check); 5] = [
+        (Exemption::StaticLeaderMissedPartitions, added_unnoticed),
+        (Exemption::StaticMemberSkippedRejoin, never_handed_over),
+        (Exemption::DowngradeInterrupted, rebalance_forgotten),
+        (Exemption::AssignmentLost, told_to_late_heartbeat),
+        (Exemption::PatternMatchedOnce, never_matched),
+    ];
+    checks
+        .into_iter()
+        .find_map(|(exemption, check)| Some((exemption, check(model, group, partition)?)))
+}
+
+fn creation(event: &Event, partition: &TopicPartition) -> Evidence {
+    Evidence::new(event.id, format!("{partition} was created"))
+}
+
+/// Checks whether a static member came back after the partition was created, and its group has not rebalanced since.
+fn added_unnoticed(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Shown {
+    let statics = &model.history.setup.groups.get(group)?.instance_ids;
+    let created = model.history.event(model.incarnations.last(partition).created());
+    created.kind.partition_change()?;
+    let later = model.history.events[created.id.0 as usize..].iter();
+    let mut returned = None;
+    for event in later {
+        match event.kind.group().filter(|(of, _)| ***of == *group) {
+            Some((_, GroupChange::RebalanceStarted { .. } | GroupChange::Generation { .. })) => {
+                return None;
+            }
+            Some((_, GroupChange::MemberJoined { client, .. })) if statics.contains_key(client) => {
+                let says = format!("{client} came back as a static member, without a rebalance");
+                returned.get_or_insert(Evidence::new(event.id, says));
+            }
+            _ => {}
+        }
+    }
+    Some([creation(created, partition), returned?])
+}
+
+/// Returns what the group's coordinators have decided, the last first.
+fn last_changes<'a>(
+    model: &Model<'a>,
+    group: &str,
+) -> impl Iterator<Item = (&'a Event, &'a GroupChange)> {
+    let events = model.group(group).decisions.iter().rev();
+    events.filter_map(move |event| Some((*event, model.decided(event, group)?)))
+}
+
+/// Checks whether a group went back to the classic protocol without an owner for the partition, and its coordinator moved before
+/// the rebalance was over. The log has that group as stable.
+fn rebalance_forgotten(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Shown {
+    let mut load = None;
+    let mut rebalance = None;
+    let (last, _) = last_changes(model, group).find_map(|(event, change)| {
+        match change {
+            GroupChange::Loaded { .. } => load = Some(event),
+            GroupChange::RebalanceStarted { .. } => rebalance = Some(event),
+            _ => {}
+        }
+        Some((event, change.owners()?))
+    })?;
+    // Apache Kafka does not show that a classic group begins to rebalance.
+    let is_downgrade = (model.history.setup.apache_kafka || rebalance?.at == last.at)
+        && matches!(last.kind.group()?.1, GroupChange::Generation { .. })
+        && last_changes(model, group)
+            .any(|(_, it)| matches!(it, GroupChange::Reconciling { is_mixed: true, .. }));
+    let load = load.filter(|_| is_downgrade)?;
+    let why = [
+        Evidence::new(last.id, format!("{group} became a classic group, and began to rebalance")),
+        Evidence::new(load.id, format!("{} loaded it as stable", load.node)),
+    ];
+    // The stored assignment may also name a member that was never told of it.
+    let held = &model.group(group).holdings;
+    let is_read = held.get(partition).into_iter().flatten().any(|it| it.ended.is_none());
+    (!is_read).then_some(why)
+}
+
+/// Checks whether the last generation took the partition from a static member, and another process took its place before it
+/// could join again. That one has nothing to give up, so the second half of the cooperative rebalance never comes.
+fn never_handed_over(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Shown {
+    let statics = &model.history.setup.groups.get(group).filter(|it| !it.is_eager)?.instance_ids;
+    let mut changes = last_changes(model, group);
+    let mut returns = Vec::new();
+    let (last, owners) = changes.find_map(|(event, change)| {
+        if let GroupChange::MemberJoined { client, .. } = change {
+            returns.extend(statics.get(client).map(|id| (event, id)));
+        }
+        Some((event, change.owners()?))
+    })?;
+    let before = changes.find_map(|(_, change)| change.owners())?;
+    let (_, owner) = before.iter().find(|(it, _)| it == partition)?;
+    let (returned, _) = returns.into_iter().rfind(|(_, id)| statics.get(owner) == Some(id))?;
+    let why = [
+        Evidence::new(last.id, format!("{owner} had to give {partition} up, and to join again")),
+        Evidence::new(returned.id, "another process took its place, without a rebalance"),
+    ];
+    owners.iter().all(|(it, _)| it != partition).then_some(why)
+}
+
+/// Checks whether the members had looked for the topics of their pattern before the partition's topic was created.
+fn never_matched(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Shown {
+    model.history.setup.groups.get(group).filter(|it| it.matches_once)?;
+    let created = model.history.event(model.incarnations.last(partition).created());
+    let mut first = None;
+    for event in model.history.events.iter().filter(|it| model.group_of(&it.node) == Some(group)) {
+        let Some(ClientEvent::Joined { partitions, .. }) = event.kind.client() else { continue };
+        if partitions.iter().any(|it| it.topic == partition.topic) {
+            return None;
+        }
+        first.get_or_insert(event);
+    }
+    let first = first.filter(|joined| joined.id < created.id)?;
+    let says = format!("{} joined with the topics that its pattern had matched", first.node);
+    Some([Evidence::new(first.id, says), creation(created, partition)])
+}
+
+/// Checks whether a member of KIP-848 never learnt of the partition, which it was given soon after its link was slowed. A
+/// coordinator tells an assignment once, also to a heartbeat that has timed out long ago.
+fn told_to_late_heartbeat(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Shown {
+    last_changes(model, group).find(|(_, it)| matches!(it, GroupChange::Reconciling { .. }))?;
+    let owners = last_changes(model, group).filter_map(|(event, change)| {
+        let owner = change.owners()?.iter().find(|(it, _)| it == partition);
+        Some((event, owner.map(|(_, owner)| owner)))
+    });
+    let mut owners = owners.peekable();
+    let member = owners.peek()?.1?;
+    let (given, _) = owners.take_while(|(_, owner)| *owner == Some(member)).last()?;
+    let (before, after) = model.history.events.split_at(given.id.0 as usize);
+    let has_learnt = after.iter().any(|event| {
+        matches!(event.kind.client(), Some(ClientEvent::Joined { partitions, .. }) if event.node == *member && partitions.contains(partition))
+    });
+    let mut lately = before.iter().rev().take_while(|event| given.at - event.at < STILL_LATE);
+    let slowed = lately.find_map(|event| match event.kind.machine()? {
+        MachineEvent::Fault { fault: FaultKind::Delay, what } if event.node == *member => {
+            Some(Evidence::new(event.id, &**what))
+        }
+        _ => None,
+    })?;
+    let says = format!("{} gave {partition} to {member}, which never heard of that", given.node);
+    (!has_learnt).then(|| [slowed, Evidence::new(given.id, says)])
+}
+
+/// True if the violation lies between the upgrade of a classic group that was rebalancing, and the first rebalance after the
+/// group was stable again. A rebalance that restarts empties the stored assignments, so the upgrade hands out partitions that
+/// cooperative members still own.
+pub(crate) fn is_in_upgrade(model: &Model<'_>, group: &str, violation: &Violation) -> bool {
+    let (Some(first), Some(last)) = (violation.why.first(), violation.why.last()) else {
+        return false;
+    };
+    let decisions = model.group(group).decisions.iter();
+    let changes = decisions.filter_map(|event| Some((*event, model.decided(event, group)?)));
+    // The start of the rebalance that is under way, and whether the group has reconciled since it was stable.
+    let mut rebalance: Option<&Event> = None;
+    let mut is_reconciling = false;
+    let mut upgrades: Vec<(EventId, EventId)> = Vec::new();
+    for (event, change) in changes {
+        match change {
+            GroupChange::RebalanceStarted { .. } if rebalance.is_none() && !is_reconciling => {
+                rebalance = Some(event);
+                upgrades.iter_mut().for_each(|(_, end)| *end = event.id.min(*end));
+            }
+            GroupChange::Reconciling { is_mixed, .. } => {
+                if !is_reconciling && *is_mixed && rebalance.is_some_and(|it| it.at < event.at) {
+                    upgrades.push((event.id, END));
+                }
+                is_reconciling = true;
+            }
+            GroupChange::Generation { .. } => {
+                rebalance = None;
+                is_reconciling = false;
+            }
+            _ => {}
+        }
+    }
+    upgrades.iter().any(|(start, end)| *start <= last.event && first.event < *end)
+}

@@ -1,0 +1,26 @@
+//! Lists the protocol violations that each historical behaviour is known for. `replicas` has the list for its own invariants,
+//! and a loss that they permit exempts its consequences like any other.
+
+use retrial_history::Setup;
+use retrial_plan::Cause;
+
+/// True if a behaviour is switched on that leads to violations of this kind.
+pub(crate) fn is_historical(setup: &Setup, kind: Cause) -> bool {
+    setup.behaviours.iter().any(|behaviour| known_for(behaviour).contains(&kind))
+}
+
+fn known_for(behaviour: &str) -> &'static [Cause] {
+    use Cause::*;
+    match behaviour {
+        "transaction-verification" | "producer-state-retention" => {
+            &[LateAppend, NotFenced, TransactionNotEnded]
+        }
+        "transaction-timeout-abort" => &[NotFenced, WrongOutcome, LateAppend],
+        "offset-fencing" | "commit-fencing" => &[UnfencedCommit],
+        "first-session" | "sync-timer" => &[NoOwner],
+        "offset-expiry" => &[WrongCommittedOffset],
+        "owned-partitions" => &[NotRevoked],
+        "follower-applies" => &[ReadAboveHighWatermark, WrongRecordsPolled],
+        _ => &[],
+    }
+}

@@ -1,0 +1,103 @@
+//! Lists the losses of committed records that Kafka permits. Whatever was read from these records, or stored in them, may differ
+//! from the logs at the end.
+
+use retrial_history::{Event, EventId, FaultKind, Loss, MachineEvent};
+use retrial_model::{Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use retrial_plan::Exemption;
+use retrial_types::{Offset, TopicPartition};
+
+use crate::replicas::{Invariant, METADATA, Replicas};
+use crate::violation::Violation;
+
+const SHARE_TOPIC: &str = "__share_group_state";
+
+struct PermittedLoss<'a> {
+    partition: &'a TopicPartition,
+    /// The first offset that it affects.
+    from: Offset,
+    since: EventId,
+    exemption: Exemption,
+}
+
+pub(crate) struct Losses<'a>(Vec<PermittedLoss<'a>>);
+
+impl<'a> Losses<'a> {
+    pub(crate) fn of(model: &'a Model<'_>, replicas: &'a Replicas<'_>) -> Self {
+        let mut all = Vec::new();
+        for found in replicas.violations() {
+            let Some(exemption) =
+                found.exemption.filter(|_| found.invariant != Invariant::FollowerSyncs)
+            else {
+                continue;
+            };
+            let partition = &found.partition;
+            // A lost marker or a lost newer value also affects the records before it.
+            let reaches_back =
+                model.is_compacted(partition) || !model.fates.batches(partition).is_empty();
+            let first = found.violation.records.first().filter(|_| !reaches_back);
+            let since = found.violation.why.first().map(|it| it.event).unwrap_or_default();
+            let from = first.map_or(Offset(0), |record| record.offset);
+            all.push(PermittedLoss { partition, from, since, exemption });
+        }
+        for damage in &model.damages {
+            let Some((partition, _)) = damage.kind.log() else { continue };
+            let exemption = Exemption::DamagedLog;
+            all.push(PermittedLoss { partition, from: Offset(0), since: damage.id, exemption });
+        }
+        // A single replica reports no high watermark, so `replicas` does not see its losses.
+        for fault in model.history.events.iter().filter(|event| loses_data(event)) {
+            for partition in replicas.partitions() {
+                let incarnation = model.incarnations.at(partition.id, fault.id);
+                let is_there = partition.has_replica(&fault.node)
+                    || incarnation.replicas().contains(&fault.node);
+                if incarnation.was_alone() && is_there && incarnation.has(fault.id) {
+                    all.push(PermittedLoss {
+                        partition: partition.id,
+                        from: Offset(0),
+                        since: fault.id,
+                        exemption: Exemption::ReplicasLostData,
+                    });
+                }
+            }
+        }
+        Losses(all)
+    }
+
+    /// Returns the exemptions of the losses that the violation may follow from.
+    pub(crate) fn covering(
+        &self,
+        group: Option<&str>,
+        violation: &Violation,
+    ) -> impl Iterator<Item = Exemption> {
+        let is_of_group = group.is_some();
+        self.0.iter().filter_map(move |loss| {
+            let is_later = violation.why.last().is_none_or(|last| last.event >= loss.since);
+            match loss.partition.topic.as_str() {
+                METADATA => is_later.then_some(Exemption::MetadataLost),
+                OFFSETS_TOPIC | SHARE_TOPIC => {
+                    (is_later && is_of_group).then_some(Exemption::CoordinatorStateLost)
+                }
+                TRANSACTIONS_TOPIC => is_later.then_some(Exemption::CoordinatorStateLost),
+                _ => {
+                    let mut records = violation.records.iter();
+                    // Offset 0 also stands for the whole partition.
+                    let is_lost = records.any(|it| {
+                        it.partition == *loss.partition
+                            && (it.offset >= loss.from || it.offset == Offset(0))
+                    });
+                    is_lost.then_some(loss.exemption)
+                }
+            }
+        })
+    }
+}
+
+fn loses_data(event: &Event) -> bool {
+    matches!(
+        event.kind.machine(),
+        Some(
+            MachineEvent::Stopped { loss: Loss::Power }
+                | MachineEvent::Fault { fault: FaultKind::WipedDisk, .. }
+        )
+    )
+}

@@ -1,0 +1,291 @@
+//! Finds the reasons for which a client may rightly make no progress.
+//!
+//! A reason counts if it came after the group's last progress and has not gone since. A member that crashed and started again
+//! holds nothing up.
+
+use retrial_history::{
+    ClientEvent, DecisionReason, Event, EventId, EventKind, Fate, GroupChange, LeaveReason,
+    MachineEvent, NO_ANSWER, NodeName, Outcome, PROGRAM_FAILED, PositionReason, ProgramEvent,
+    TransactionChange,
+};
+use retrial_model::{A_MINUTE, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use retrial_plan::{Cause, Exemption, RecordAt};
+use retrial_types::{Offset, TopicPartition};
+
+use super::assignments::unassigned;
+use crate::replicas::Replicas;
+use crate::violation::{Evidence, Reason};
+
+/// More joins than the start of a group needs, with its members and its topics coming one by one.
+const JOINS_OF_A_LOOP: usize = 10;
+
+/// How far a failure of the application holds its member up.
+#[derive(PartialEq)]
+enum Failure {
+    /// It does not stay in its group.
+    Membership,
+    /// It may own partitions, and does not get on with them.
+    Work,
+}
+
+/// Returns the exemptions for a group that has not committed this record.
+pub(crate) fn of_lag(
+    model: &Model<'_>,
+    replicas: &Replicas<'_>,
+    group: &str,
+    record: &RecordAt,
+) -> Vec<Exemption> {
+    let RecordAt { partition, offset } = record;
+    let reads_committed = model.history.setup.groups.get(group).is_some_and(|it| it.read_committed);
+    let mut batches = model.fates.batches(partition).iter();
+    let is_blocked = batches.any(|(batch, fate)| *fate == Fate::Open && batch.base <= *offset);
+    let mut all = of_ownership(model, replicas, group, partition);
+    all.extend(applying([
+        (reads_committed && is_blocked, Exemption::OpenTransaction),
+        (stale_commit(model, group, partition).is_some(), Exemption::StaleCommit),
+        (
+            failures(model, group, last_progress(model, group, partition)).next().is_some(),
+            Exemption::ApplicationFailed,
+        ),
+        (is_at_deleted_topic(model, group, partition), Exemption::CommitOfDeletedTopic),
+    ]));
+    all
+}
+
+/// Returns the exemptions for a partition that no member of the group owns at the end.
+pub(crate) fn of_ownership(
+    model: &Model<'_>,
+    replicas: &Replicas<'_>,
+    group: &str,
+    partition: &TopicPartition,
+) -> Vec<Exemption> {
+    let is_needed = |it: &TopicPartition| it == partition || it.topic.as_str() == OFFSETS_TOPIC;
+    let mut failures = failures(model, group, last_progress(model, group, partition));
+    let mut all = Vec::from_iter(unassigned(model, group, partition).map(|(it, _)| it));
+    all.extend(applying([
+        (lacks_leader(replicas, is_needed), Exemption::NoLeader),
+        (failures.any(|it| it == Failure::Membership), Exemption::ApplicationFailed),
+        (joins_in_a_loop(model, group), Exemption::RebalanceLoop),
+        (may_keep_member(model, group), Exemption::SessionNotExpired),
+    ]));
+    all
+}
+
+/// Returns the exemption for a group that is still rebalancing at the end.
+pub(crate) fn of_settling(
+    model: &Model<'_>,
+    replicas: &Replicas<'_>,
+    group: &str,
+) -> Option<Exemption> {
+    let of_group = model.commits.iter().filter(|((name, _), _)| *name == group);
+    let last = of_group.filter_map(|(_, commits)| commits.last()).map(|commit| commit.event).max();
+    applying([
+        (lacks_leader(replicas, |it| it.topic.as_str() == OFFSETS_TOPIC), Exemption::NoLeader),
+        (
+            failures(model, group, last.unwrap_or_default()).next().is_some(),
+            Exemption::ApplicationFailed,
+        ),
+        (joins_in_a_loop(model, group), Exemption::RebalanceLoop),
+        (may_keep_member(model, group), Exemption::SessionNotExpired),
+    ])
+    .next()
+}
+
+/// Returns the exemption for a producer that has not finished.
+pub(crate) fn of_producer(
+    model: &Model<'_>,
+    replicas: &Replicas<'_>,
+    producer: &str,
+) -> Option<Exemption> {
+    let topic = &model.history.setup.producers.get(producer)?.topic;
+    let is_needed =
+        |it: &TopicPartition| [&**topic, TRANSACTIONS_TOPIC].contains(&it.topic.as_str());
+    let mut own = model.history.events.iter().filter(|event| *event.node == *producer);
+    let has_error = own.any(|event| match event.kind.program() {
+        Some(
+            ProgramEvent::SendEnded { outcome, .. }
+            | ProgramEvent::TransactionsInitialised { outcome, .. }
+            | ProgramEvent::TransactionEnded { outcome, .. },
+        ) => match outcome {
+            Outcome::Ok => false,
+            // The application aborted the transaction itself.
+            Outcome::Failed { error } => &*error.name != "TransactionAbortedException",
+            Outcome::Unknown { .. } => true,
+        },
+        _ => false,
+    });
+    applying([
+        (lacks_leader(replicas, is_needed), Exemption::NoLeader),
+        (has_error, Exemption::ApplicationFailed),
+    ])
+    .next()
+}
+
+fn applying<const N: usize>(all: [(bool, Exemption); N]) -> impl Iterator<Item = Exemption> {
+    all.into_iter().filter_map(|(applies, exemption)| applies.then_some(exemption))
+}
+
+fn lacks_leader(replicas: &Replicas<'_>, is_needed: impl Fn(&TopicPartition) -> bool) -> bool {
+    replicas.partitions().any(|it| it.leaderless().is_some() && is_needed(it.id))
+}
+
+/// Returns the last commit that changed the group's offset. Auto-commit repeats an offset again and again.
+fn last_progress(model: &Model<'_>, group: &str, partition: &TopicPartition) -> EventId {
+    let incarnation = model.incarnations.last(partition);
+    let mut last = (incarnation.created(), Offset(0));
+    for commit in model.commits_in(group, partition, incarnation) {
+        if commit.upto != last.1 {
+            last = (commit.event, commit.upto);
+        }
+    }
+    last.0
+}
+
+/// Returns the failures of the group's application after `since` that still hold a member up.
+fn failures(model: &Model<'_>, group: &str, since: EventId) -> impl Iterator<Item = Failure> {
+    let later = &model.history.events[since.0 as usize..];
+    later.iter().filter_map(move |event| failure(model, group, later, event))
+}
+
+fn failure(model: &Model<'_>, group: &str, later: &[Event], event: &Event) -> Option<Failure> {
+    if let Some((id, TransactionChange::Decided { reason, .. })) = event.kind.transaction() {
+        let is_own = model.transactions.initialised.iter().any(|(_, node, initialised)| {
+            **initialised == **id && model.group_of(node) == Some(group)
+        });
+        return (*reason == DecisionReason::Timeout && is_own).then_some(Failure::Work);
+    }
+    model.group_of(&event.node).filter(|its| *its == group)?;
+    let holds_up = match &event.kind {
+        _ if is_poll_timeout(event) => {
+            return times_out_still(later, event).then_some(Failure::Membership);
+        }
+        EventKind::Client(ClientEvent::Error { name, .. }) => match &**name {
+            PROGRAM_FAILED => {
+                return fails_still(later, &event.node).then_some(Failure::Membership);
+            }
+            // The program may go on without the response.
+            NO_ANSWER => false,
+            // The member's transactions fail from then on, although it goes on reading.
+            "InvalidProducerEpochException" | "ProducerFencedException" => true,
+            _ => !later.iter().any(|it| it.node == event.node && has_received(it)),
+        },
+        EventKind::Program(ProgramEvent::ProcessingFailed { partition, offset, .. }) => {
+            let is_done = later.iter().filter(|it| it.id > event.id).any(|it| {
+                matches!(it.kind.program(), Some(ProgramEvent::Processed { partition: at, offset: done, .. })
+                    if at == partition && done == offset)
+            });
+            !is_done && !is_overdue_in_queue(model, group, event)
+        }
+        EventKind::Machine(MachineEvent::Stopped { .. }) => model.has_no_member(group),
+        _ => false,
+    };
+    holds_up.then_some(Failure::Work)
+}
+
+/// True if a member of a share group failed on a record a minute before the trial stalled. The record should have been
+/// delivered again since, or archived.
+fn is_overdue_in_queue(model: &Model<'_>, group: &str, failure: &Event) -> bool {
+    model.history.setup.groups.get(group).is_some_and(|it| it.delivery_limit.is_some())
+        && model.stood_still.is_some_and(|end| failure.at + A_MINUTE <= model.history.event(end).at)
+}
+
+fn is_poll_timeout(event: &Event) -> bool {
+    matches!(
+        event.kind.client(),
+        Some(
+            ClientEvent::LeftGroup { reason: LeaveReason::PollTimeout }
+                | ClientEvent::WentSilent { reason: LeaveReason::PollTimeout }
+        )
+    )
+}
+
+/// False if this was the only time that `max.poll.interval.ms` passed, and the member has joined again.
+fn times_out_still(later: &[Event], timeout: &Event) -> bool {
+    let mut own = later.iter().filter(|event| event.node == timeout.node && event.id > timeout.id);
+    !own.any(is_join) || later.iter().filter(|event| is_poll_timeout(event)).count() > 1
+}
+
+fn is_join(event: &Event) -> bool {
+    matches!(event.kind.client(), Some(ClientEvent::Joined { .. }))
+}
+
+fn has_received(event: &Event) -> bool {
+    matches!(event.kind.program(), Some(ProgramEvent::Polled { records }) if !records.is_empty())
+}
+
+/// True if the member's program has received no record since it last failed.
+fn fails_still(events: &[Event], member: &NodeName) -> bool {
+    let mut own = events.iter().rev().filter(|event| event.node == *member);
+    let last = own.find(|event| event.kind.is_error(PROGRAM_FAILED) || has_received(event));
+    last.is_some_and(|event| !has_received(event))
+}
+
+/// True if one process has done nothing but join since the group's last record. A share group has no rebalances that stop it.
+fn joins_in_a_loop(model: &Model<'_>, group: &str) -> bool {
+    let of_group = model.history.events.iter().filter(|it| model.group_of(&it.node) == Some(group));
+    let idle = of_group.rev().take_while(|it| !has_received(it) && it.kind.machine().is_none());
+    let mut joins: Vec<&Event> = idle.filter(|event| is_join(event)).collect();
+    // A client that only repeats its assignment has not joined again.
+    joins.dedup_by(|one, other| one.node == other.node && one.kind == other.kind);
+    let Some(first) = joins.last() else { return false };
+    joins.iter().filter(|join| join.node == first.node).count() >= JOINS_OF_A_LOOP
+        && model.history.setup.groups.get(group).is_some_and(|it| it.delivery_limit.is_none())
+}
+
+/// True if a member has stopped, and its session may not be over at the end. A new coordinator begins it again.
+fn may_keep_member(model: &Model<'_>, group: &str) -> bool {
+    let history = model.history;
+    let end = model.stood_still.or_else(|| model.logs.values().map(|log| log.event).min());
+    let Some(end) = end.map(|end| history.event(end)) else { return false };
+    let mut earlier = history.events[..end.id.0 as usize].iter().rev();
+    let last = earlier.find(|event| match event.kind.group() {
+        Some((of, GroupChange::Loaded { .. })) => **of == *group,
+        _ => event.kind.is_stop() && model.group_of(&event.node) == Some(group),
+    });
+    last.is_some_and(|last| u128::from(end.at - last.at) < history.setup.longest_session.as_nanos())
+}
+
+/// True if the group began a recreated topic at a commit for the old one, and got no record since.
+fn is_at_deleted_topic(model: &Model<'_>, group: &str, partition: &TopicPartition) -> bool {
+    let incarnation = model.incarnations.last(partition);
+    let position = model.positions_in(group, partition, incarnation).last();
+    let mut polls = model.delivered_to(group).filter(|(_, it, _)| it.partition == *partition);
+    model.incarnations.was_made_again(partition)
+        && matches!(position.and_then(|it| it.kind.client()),
+            Some(ClientEvent::PositionSet { offset, why: PositionReason::Committed, .. }) if *offset > Offset(0))
+        && !polls.any(|(poll, ..)| incarnation.has(poll.id))
+}
+
+/// Checks whether the last commit undid a later one, although its sender had not read the partition since. If both are of one
+/// member, a request was late.
+pub fn stale_commit(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Option<Reason> {
+    let commits: Vec<_> =
+        model.commits_in(group, partition, model.incarnations.last(partition)).collect();
+    let last = commits.last()?;
+    let undone = commits.iter().rfind(|commit| commit.upto > last.upto)?;
+    let mut between =
+        model.history.events.get(undone.event.0 as usize..last.event.0 as usize)?.iter();
+    let has_read = |event: &Event| match (event.kind.program(), event.kind.client()) {
+        (Some(ProgramEvent::Polled { records }), _) => {
+            records.iter().any(|it| it.partition == *partition)
+        }
+        (_, Some(ClientEvent::PositionSet { partition: of, offset, .. })) => {
+            of == partition && *offset == last.upto
+        }
+        // A member that undoes its own commit by a later call means to.
+        (_, Some(ClientEvent::CommitInvoked { offsets, .. })) if undone.member == last.member => {
+            offsets.iter().any(|it| it.partition == *partition && it.offset == last.upto)
+        }
+        _ => false,
+    };
+    let is_stale = model.group_of(last.member) == Some(group)
+        && !between.any(|event| *event.node == *last.member && has_read(event));
+    let why = [
+        Evidence::new(undone.event, format!("{} committed offset {}", undone.member, undone.upto)),
+        Evidence::new(
+            last.event,
+            format!("{} committed the older offset {}", last.member, last.upto),
+        ),
+    ];
+    is_stale.then(|| Reason::new(Cause::StaleCommit, why))
+}

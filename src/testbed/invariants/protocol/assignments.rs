@@ -1,0 +1,101 @@
+//! Checks what coordinators and leaders decide for groups: a generation assigns all partitions, and a share group gives a
+//! record up only at its limit, and ends a delivery as its member said.
+
+use retrial_history::{ClientEvent, Event, EventId, GroupChange, GroupSetup, Settlement};
+use retrial_model::Model;
+use retrial_plan::Cause;
+use retrial_types::{Offset, TopicPartition};
+use rustc_hash::FxHashMap as HashMap;
+
+use super::finding::Findings;
+use crate::violation::{Violation, at};
+
+/// The records that count as accepted by a member that has no answer yet, each with the leader's event.
+type Accepted<'a> = HashMap<(&'a str, &'a TopicPartition, i64), EventId>;
+
+pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+    let mut accepted = Accepted::default();
+    for event in &model.history.events {
+        if let Some(violation) = ended_otherwise(&mut accepted, event) {
+            findings.add(model.group_of(&event.node), violation);
+        }
+        let Some((group, change)) = event.kind.group() else { continue };
+        match change {
+            GroupChange::Settled { client, records, how: Settlement::Accepted, .. } => {
+                let offsets = records.offsets();
+                accepted.extend(offsets.map(|it| ((&**client, &records.partition, it), event.id)));
+            }
+            // The member's next acknowledgement is about this delivery.
+            GroupChange::Acquired { client, records } => {
+                for offset in records.offsets() {
+                    accepted.remove(&(&**client, &records.partition, offset));
+                }
+            }
+            _ => {}
+        }
+        let Some(setup) = model.history.setup.groups.get(group) else { continue };
+        // The group's leader computes the assignment.
+        if let Some(violation) = left_out(model, setup, event, change) {
+            findings.add(Some(group), violation).if_simulated(model, group);
+        }
+        if let Some(violation) = given_up_early(setup, event, change) {
+            findings.add(Some(group), violation);
+        }
+    }
+}
+
+/// Checks that a generation has all partitions with which a topic was made, if it has one of them. The group's leader may
+/// not know of a topic yet, or of added partitions.
+fn left_out(
+    model: &Model<'_>,
+    group: &GroupSetup,
+    event: &Event,
+    change: &GroupChange,
+) -> Option<Violation> {
+    let GroupChange::Generation { generation, owners, .. } = change else { return None };
+    if !group.is_eager || !group.reconfigured_by.is_empty() {
+        return None;
+    }
+    let mut topics = model.history.setup.topics.iter();
+    let partition = topics.find_map(|(name, topic)| {
+        let (assigned, _) = owners.iter().find(|(partition, _)| partition.topic.0 == *name)?;
+        let incarnation = model.incarnations.at(assigned, event.id);
+        if model.incarnations.is_again(assigned, incarnation) {
+            return None;
+        }
+        let mut all =
+            (0..topic.partitions as i32).map(|number| TopicPartition::new(&**name, number));
+        all.find(|partition| owners.iter().all(|(owned, _)| owned != partition))
+    })?;
+    let what = format!("generation {generation} gives {partition} to no member");
+    let violation = Violation::new("no-owner", &*what, Cause::NoOwner).because(event.id, what);
+    Some(violation.of([at(&partition, Offset(0))]))
+}
+
+fn given_up_early(group: &GroupSetup, event: &Event, change: &GroupChange) -> Option<Violation> {
+    let GroupChange::Settled { records, is_given_up: true, .. } = change else { return None };
+    let limit = group.delivery_limit.filter(|limit| records.delivery < *limit)?;
+    let what =
+        format!("{} gave up {records} after delivery {} of {limit}", event.node, records.delivery);
+    let violation = Violation::new("given-up-early", &*what, Cause::WrongShareState);
+    Some(violation.because(event.id, what).of([at(&records.partition, records.first)]))
+}
+
+/// Checks that no leader has taken a record for accepted that its member has only released. A leader also confirms
+/// acknowledgements that it ignores, so the absence of a release says nothing.
+fn ended_otherwise<'a>(accepted: &mut Accepted<'a>, event: &'a Event) -> Option<Violation> {
+    let ClientEvent::Acknowledged { partition, offsets, how, .. } = event.kind.client()? else {
+        return None;
+    };
+    let node = &*event.node;
+    let settled = offsets
+        .iter()
+        .filter_map(|offset| Some((*offset, accepted.remove(&(node, partition, offset.0))?)));
+    let (offset, by) = settled.last().filter(|_| *how == Settlement::Released)?;
+    let place = at(partition, offset);
+    let what = format!("{node} released {place}, and its leader took it for accepted");
+    let violation = Violation::new("wrong-acknowledgement", what, Cause::WrongShareState)
+        .because(by, format!("{place} counts as accepted"))
+        .because(event.id, format!("{node} had released it"));
+    Some(violation.of([place]))
+}

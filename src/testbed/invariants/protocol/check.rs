@@ -1,0 +1,84 @@
+//! Runs the checks, and then applies the exemptions that concern all of them.
+
+use retrial_model::Model;
+use retrial_plan::{Cause, Exemption};
+
+use super::finding::{Finding, Findings};
+use super::{
+    assignments, commits, copies, fencing, hangs, loading, markers, members, outcomes, reads,
+    responses, shares, stuck, writes,
+};
+use crate::exemptions::{Losses, is_historical};
+use crate::replicas::Replicas;
+
+type Check = fn(&Model<'_>, &mut Findings);
+
+/// The checks of what a broker does at one moment, which no loss of records exempts. They need the state of our own brokers.
+const OF_MOMENTS: [Check; 3] = [responses::check, assignments::check, reads::committed_only];
+
+/// The other checks that need this state: every high watermark, and all that coordinators load and decide.
+const OF_BROKER_STATE: [Check; 8] = [
+    reads::check,
+    copies::check,
+    shares::of_locks,
+    loading::check,
+    commits::of_loads,
+    members::check,
+    fencing::check,
+    stuck::of_producers,
+];
+
+/// The checks that need only the logs, and so also apply to Apache Kafka.
+const OF_LOGS: [Check; 2] = [markers::check, writes::check];
+
+/// The violations of the protocol, with those that are exempted.
+pub(crate) struct Protocol {
+    pub examined: u64,
+    /// Those that single events show.
+    pub in_events: Vec<Finding>,
+    /// Those that the end of the trial shows.
+    pub at_end: Vec<Finding>,
+    pub hangs: Vec<Finding>,
+    /// One exemption for each check that did not run.
+    pub skipped: Vec<Exemption>,
+}
+
+impl Protocol {
+    pub(crate) fn of(model: &Model<'_>, replicas: &Replicas<'_>) -> Self {
+        let [mut moments, mut events, mut end, mut stalls] = <[Findings; 4]>::default();
+        let mut skipped = Vec::new();
+        OF_LOGS.iter().for_each(|check| check(model, &mut events));
+        hangs::check(model, replicas, &mut stalls);
+        writes::at_end(model, replicas, &mut end);
+        if model.history.setup.apache_kafka {
+            skipped = vec![Exemption::NotObservable; OF_MOMENTS.len() + OF_BROKER_STATE.len()];
+        } else {
+            OF_MOMENTS.iter().for_each(|check| check(model, &mut moments));
+            OF_BROKER_STATE.iter().for_each(|check| check(model, &mut events));
+            commits::at_end(model, &mut end);
+            outcomes::check(model, &mut end);
+            shares::at_end(model, replicas, &mut end);
+            stuck::of_groups(model, replicas, &mut end);
+            hangs::of_markers(model, &stalls, &mut end);
+        }
+        let losses = Losses::of(model, replicas);
+        let missed: Vec<Finding> = events.of_kind(Cause::MarkerMissed).cloned().collect();
+        for finding in [&mut events, &mut end, &mut stalls].into_iter().flat_map(|it| &mut it.all) {
+            let loss = losses.covering(finding.group.as_deref(), &finding.violation).next();
+            let follows = missed.iter().any(|marker| finding.may_follow_from_missed(marker));
+            finding.except(loss).unless(follows, Exemption::MarkerMissed);
+        }
+        events.all.append(&mut moments.all);
+        for finding in [&mut events, &mut end, &mut stalls].into_iter().flat_map(|it| &mut it.all) {
+            let applies = is_historical(&model.history.setup, finding.violation.cause);
+            finding.unless(applies, Exemption::HistoricalBehaviour);
+        }
+        Protocol {
+            examined: moments.examined + events.examined,
+            in_events: events.all,
+            at_end: end.all,
+            hangs: stalls.all,
+            skipped,
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! Checks that a group's committed offset is the last one that a coordinator accepted, and that only members commit.
+//!
+//! The offset is checked whenever it shows: when a coordinator loads it, when a member starts from it, and at the end.
+
+use retrial_history::{
+    ClientEvent, Event, EventId, EventKind, GroupChange, MachineEvent, OUT_OF_RANGE,
+    PositionReason, TrialEvent,
+};
+use retrial_model::{Model, OffsetWrite};
+use retrial_plan::{Cause, Exemption};
+use retrial_types::{Offset, TopicPartition};
+
+use super::finding::{Finding, Findings};
+use crate::violation::{Violation, at};
+
+/// One partition of one group.
+type Key<'a> = (&'a str, &'a TopicPartition);
+
+/// Checks what coordinators load.
+pub(super) fn of_loads(model: &Model<'_>, findings: &mut Findings) {
+    for key @ &(group, partition) in model.commits.keys() {
+        if model.incarnations.was_made_again(partition) {
+            continue;
+        }
+        for load in model.group(group).decisions.iter().filter(|it| !model.is_stale(it.id)) {
+            let Some((_, GroupChange::Loaded { offsets: Some(loaded), .. })) = load.kind.group()
+            else {
+                continue;
+            };
+            let Some(last) = model.accepted_commits(group, partition, load.id).next_back() else {
+                continue;
+            };
+            let offset =
+                loaded.committed.iter().find(|it| it.partition == *partition).map(|it| it.offset);
+            let is_right = offset.is_some_and(|it| {
+                it == last.1 || model.may_be_committed(group, (partition, it), load.id)
+            });
+            if !is_right {
+                lost(
+                    model,
+                    *key,
+                    last,
+                    (load.id, format!("{} loaded {}", load.node, shown(offset))),
+                    findings,
+                );
+            }
+        }
+    }
+}
+
+/// Checks who commits, where members start, and what is left at the end.
+pub(super) fn at_end(model: &Model<'_>, findings: &mut Findings) {
+    for group in model.history.setup.groups.keys() {
+        for write in &model.group(group).offset_writes {
+            of_committer(model, group, write, findings);
+        }
+    }
+    for (key, positions) in &model.positions {
+        for position in positions {
+            of_position(model, *key, position, findings);
+        }
+    }
+    for (key @ &(group, partition), &(end, offset)) in &model.final_commits {
+        let Some(last) = model.accepted_commits(group, partition, end).next_back() else {
+            continue;
+        };
+        let is_right = offset.is_some_and(|it| {
+            it == last.1 || model.may_be_committed_last(group, (partition, it), end)
+        });
+        if !is_right {
+            lost(model, *key, last, (end, format!("{} is left", shown(offset))), findings)
+                .since(last.0);
+        }
+    }
+}
+
+fn of_committer(model: &Model<'_>, group: &str, write: &OffsetWrite<'_>, findings: &mut Findings) {
+    let OffsetWrite { event, client, members } = *write;
+    // A group without members accepts any client's commits, because tools and `assign()` need it.
+    if members.is_empty() || members.iter().any(|member| **member == *client) {
+        return;
+    }
+    // The offsets of a transaction publish all that the zombie wrote after its removal.
+    let is_pending = matches!(event.kind.group(), Some((_, GroupChange::OffsetsPending { .. })));
+    let removal = model.group(group).decisions.iter().rfind(|it| {
+        matches!(it.kind.group(), Some((_, GroupChange::MemberLeft { client: left, .. }))
+            if is_pending && it.id < event.id && **left == *client)
+    });
+    let what = format!("{group} accepted a commit of {client}, which is not a member");
+    let violation = Violation::new("foreign-commit", what, Cause::UnfencedCommit)
+        .because(event.id, format!("{} accepted it", event.node));
+    // A real client may send the offsets of a transaction without its generation, as before KIP-447.
+    findings
+        .add(Some(group), violation)
+        .since(removal.unwrap_or(&event).id)
+        .if_simulated(model, group);
+}
+
+fn of_position(model: &Model<'_>, key: Key<'_>, event: &Event, findings: &mut Findings) {
+    let Some(ClientEvent::PositionSet { offset, why, .. }) = event.kind.client() else { return };
+    if *why != PositionReason::Committed && !why.is_reset() {
+        return;
+    }
+    // The consumer fetched the committed offset after it got its partitions.
+    let mut asked = EventId::default();
+    for earlier in
+        model.history.events[..event.id.0 as usize].iter().rev().filter(|it| it.node == event.node)
+    {
+        match &earlier.kind {
+            kind if why.is_reset() && kind.is_error(OUT_OF_RANGE) => return,
+            EventKind::Client(ClientEvent::Joined { .. })
+            | EventKind::Machine(MachineEvent::Started { .. }) => {
+                asked = earlier.id;
+                break;
+            }
+            _ => {}
+        }
+    }
+    let (group, partition) = key;
+    let accepted: Vec<_> = model.accepted_commits(group, partition, event.id).collect();
+    let before = accepted.partition_point(|(commit, _)| *commit <= asked);
+    let current = &accepted[before.saturating_sub(1)..];
+    let Some(last) = current.last() else { return };
+    let is_right = match why.is_reset() {
+        true => before == 0,
+        false => {
+            current.iter().any(|(_, upto)| upto == offset)
+                || model.may_be_committed(group, (partition, *offset), event.id)
+        }
+    };
+    if !is_right {
+        let says = format!("{} started at {offset} ({why})", event.node);
+        lost(model, key, *last, (event.id, says), findings).if_simulated(model, group);
+    }
+}
+
+fn shown(offset: Option<Offset>) -> String {
+    offset.map_or_else(|| "none".into(), |offset| offset.to_string())
+}
+
+/// Adds a commit that was no longer in force `then`.
+fn lost<'f>(
+    model: &Model<'_>,
+    (group, partition): Key<'_>,
+    (since, last): (EventId, Offset),
+    (then, says): (EventId, String),
+    findings: &'f mut Findings,
+) -> &'f mut Finding {
+    let is_removed = model.group(group).decisions.iter().any(|event| {
+        matches!(event.kind.group(), Some((_, GroupChange::OffsetsRemoved { partitions }))
+            if (since..then).contains(&event.id) && partitions.contains(partition))
+    });
+    // A coordinator may carry an operator's request out, and die before it reports that.
+    let deletions = model.history.setup.groups.get(group).map_or(&[][..], |it| &it.deleted_by);
+    let is_asked = model.steps.iter().any(|event| {
+        matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if event.id < then && deletions.contains(step))
+    });
+    let what = format!("{group} committed offset {last} of {partition}, but {says}");
+    let violation = Violation::new("lost-commit", what, Cause::WrongCommittedOffset)
+        .because(since, format!("{group}'s commit of offset {last} was accepted"))
+        .because(then, says)
+        .of([at(partition, last)]);
+    findings.add(Some(group), violation).unless(is_removed || is_asked, Exemption::OffsetsRemoved)
+}

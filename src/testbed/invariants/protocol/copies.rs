@@ -1,0 +1,132 @@
+//! Checks that each replica of a compacted log has the last record of each key and each young marker, whenever its disk
+//! is read.
+//!
+//! Each replica compacts by itself, so their batches cannot be compared. The log at the end shows only the last leader's copy,
+//! and only after later records have replaced most of the earlier ones.
+
+use retrial_history::{BatchAt, Event, EventId, LogChange, ProgramEvent, RecordId};
+use retrial_model::{Acked, Model, tombstone_removal};
+use retrial_plan::{Cause, Exemption};
+use retrial_types::{Offset, TopicPartition};
+use rustc_hash::FxHashMap as HashMap;
+
+use super::finding::Findings;
+use crate::exemptions::is_clock_skewed;
+use crate::violation::{Violation, at};
+
+pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+    if model.cleanings.is_empty() {
+        return;
+    }
+    let needed = needed_until(model);
+    for event in &model.history.events {
+        let Some((partition, LogChange::Found { batches })) = event.kind.log() else { continue };
+        let start = model.incarnations.last(partition).start_at(event.id);
+        for (acked, until) in needed.iter().filter(|(acked, _)| acked.partition == partition) {
+            if (acked.event..*until).contains(&event.id) && acked.offset >= start {
+                findings.examined += 1;
+                if is_in_gap(batches, acked.offset) {
+                    findings
+                        .add(None, lacking(event, acked))
+                        .if_simulated(model, &acked.record.producer);
+                }
+            }
+        }
+        if let Some(violation) = young_marker_gone(model, event, partition, batches) {
+            findings
+                .add(None, violation)
+                .unless(is_clock_skewed(model, event.id), Exemption::ClockSkew);
+        }
+    }
+}
+
+/// Returns the records of compacted topics, each with the event from which on compaction may remove it.
+fn needed_until<'i, 'a>(model: &'i Model<'a>) -> Vec<(&'i Acked<'a>, EventId)> {
+    let mut sends: HashMap<(&str, &str), Vec<(EventId, &RecordId)>> = HashMap::default();
+    for event in &model.history.events {
+        if let Some(ProgramEvent::Sent { record, topic, key: Some(key) }) = event.kind.program() {
+            sends.entry((topic, key)).or_default().push((event.id, record));
+        }
+    }
+    let mut needed = Vec::new();
+    for acked in model.acked.iter().filter(|acked| is_judged(model, acked)) {
+        let Some(key) = model.key_of(acked.record) else { continue };
+        let mut of_key = sends.get(&(acked.partition.topic.as_str(), key)).into_iter().flatten();
+        let replaced = of_key.find(|(_, other)| may_be_behind(model, other, acked));
+        let ends = [replaced.map(|(sent, _)| *sent), tombstone_removal(model, acked)];
+        needed.push((acked, ends.into_iter().flatten().min().unwrap_or(EventId(u32::MAX))));
+    }
+    needed
+}
+
+/// True for a committed record of a compacted topic that was made only once.
+fn is_judged(model: &Model<'_>, acked: &Acked<'_>) -> bool {
+    let producer = model.history.setup.producers.get(&acked.record.producer);
+    model.is_compacted(acked.partition)
+        && producer.is_some_and(|producer| &*producer.acks == "all")
+        && !model.incarnations.was_made_again(acked.partition)
+        && model.transactions.abort_of(acked).is_none()
+}
+
+/// True if the log may have the other record behind the acknowledged one. A record that was sent again may be anywhere.
+fn may_be_behind(model: &Model<'_>, other: &RecordId, acked: &Acked<'_>) -> bool {
+    model.retry_of(other, acked.partition).is_some()
+        || model.ack_of(other).is_none_or(|it| it.offset > acked.offset || it.offset.0 < 0)
+}
+
+/// True if a replica was found without the offset that had been compacted beyond it before the poll. The consumer may have read
+/// from that one.
+pub(super) fn is_on_some_disk_gone(
+    model: &Model<'_>,
+    partition: &TopicPartition,
+    offset: Offset,
+    poll: EventId,
+) -> bool {
+    let mut cleanings = model.cleanings.iter().filter(|event| {
+        matches!(event.kind.log(), Some((of, LogChange::Cleaned { upto })) if event.id < poll && of == partition && *upto > offset)
+    });
+    cleanings.any(|cleaning| {
+        let mut own = model.history.events.iter().filter(|event| event.node == cleaning.node);
+        own.any(|event| {
+            matches!(event.kind.log(), Some((of, LogChange::Found { batches })) if of == partition && is_in_gap(batches, offset))
+        })
+    })
+}
+
+/// True if the log goes on behind the offset, and has no batch there.
+fn is_in_gap(batches: &[BatchAt], offset: Offset) -> bool {
+    let next = batches.get(batches.partition_point(|batch| batch.last < offset));
+    next.is_some_and(|batch| batch.base > offset)
+}
+
+/// Checks that the log has each marker for `delete.retention.ms`, so that a follower that was away still gets it.
+fn young_marker_gone(
+    model: &Model<'_>,
+    found: &Event,
+    partition: &TopicPartition,
+    batches: &[BatchAt],
+) -> Option<Violation> {
+    let stays = model.history.setup.topics.get(&partition.topic.0)?.tombstones_stay?;
+    let start = model.incarnations.last(partition).start_at(found.id);
+    let marker = model.transactions.uncompacted(partition).iter().find(|it| {
+        let age = found.at.checked_sub(model.history.event(it.event).at);
+        it.marker().is_some()
+            && age.is_some_and(|age| u128::from(age) < stays.as_nanos())
+            && it.batch.base >= start
+            && is_in_gap(batches, it.batch.base)
+    })?;
+    let place = at(partition, marker.batch.base);
+    let what = format!("{} lacks the marker at {place} before its time", found.node);
+    let violation = Violation::new("lost-marker", &*what, Cause::RemovedByCompaction)
+        .because(marker.event, format!("a marker was appended at {place}"));
+    Some(violation.because(found.id, what).of([place]))
+}
+
+fn lacking(found: &Event, acked: &Acked<'_>) -> Violation {
+    let place = at(acked.partition, acked.offset);
+    let what = format!("{} lacks {place}, which is the last record of its key", found.node);
+    Violation::new("lost-write", &*what, Cause::RemovedByCompaction)
+        .because(acked.event, format!("{} was acked at {place}", acked.record))
+        .because(found.id, what)
+        .of([place])
+}

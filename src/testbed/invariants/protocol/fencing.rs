@@ -1,0 +1,229 @@
+//! Checks that a transaction takes no records after its end, and a partition nothing from a producer or a coordinator
+//! that was replaced.
+
+use std::ops::Range;
+
+use retrial_history::{
+    DecisionReason, Event, EventId, MachineEvent, TransactionChange, TransactionResult,
+};
+use retrial_model::{Append, Model, Transaction};
+use retrial_plan::{Cause, Exemption};
+use retrial_types::{SortedMap, TopicPartition};
+
+use super::finding::Findings;
+use crate::exemptions::may_forget_producer;
+use crate::violation::{Evidence, Violation, at};
+
+pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+    for transaction in &model.transactions.all {
+        findings.examined += 1;
+        if let Some(violation) = not_fenced(model, transaction) {
+            findings.add(None, violation).if_simulated(model, transaction.node);
+        }
+        let aborts =
+            [aborted_in_same_epoch, committed_after_abort].map(|it| it(model, transaction));
+        for violation in aborts.into_iter().flatten() {
+            findings
+                .add(model.group_of(transaction.node), violation)
+                .if_simulated(model, transaction.node);
+        }
+    }
+    for (partition, log) in &model.logs {
+        // The last batch of each producer, and its last marker.
+        let mut last = SortedMap::new();
+        let mut markers = SortedMap::new();
+        for &append in model.transactions.uncompacted(partition) {
+            let before = last.insert(append.producer, append);
+            let marker = append.marker().and_then(|_| markers.insert(append.producer, append));
+            let earlier =
+                [before, marker].into_iter().flatten().filter(|it| it.batch.base >= log.start);
+            for first in earlier {
+                let Some(violation) = of_older_epoch(model, partition, [first, append]) else {
+                    continue;
+                };
+                let [since, taken] = [first, append].map(|it| model.history.event(it.event).at);
+                let may_forget = may_forget_producer(model, partition, taken - since);
+                findings.add(None, violation).unless(may_forget, Exemption::ProducerStateExpired);
+            }
+            if let Some(marker) = before.filter(|it| it.marker().is_some())
+                && let Some(record) = log.at(append.batch.base).and_then(|it| it.id.as_ref())
+                && let Some(transaction) = model.transactions.of_record(record)
+                && let Some(violation) =
+                    after_its_marker(model, transaction, partition, [marker, append])
+            {
+                findings
+                    .add(None, violation)
+                    .unless(
+                        model.history.setup.skips_verification,
+                        Exemption::LateTransactionRequest,
+                    )
+                    .if_simulated(model, transaction.node);
+            }
+        }
+    }
+}
+
+/// Checks that the epochs of a producer and of its coordinator do not fall from one batch to a later one.
+fn of_older_epoch(
+    model: &Model<'_>,
+    partition: &TopicPartition,
+    [first, second]: [Append; 2],
+) -> Option<Violation> {
+    let (earlier, later) = first.part.zip(second.part)?;
+    let coordinators = earlier.marker.zip(later.marker);
+    let whose = match coordinators {
+        _ if later.producer_epoch < earlier.producer_epoch => "producer",
+        Some(((_, earlier), (_, later))) if later < earlier => "coordinator",
+        _ => return None,
+    };
+    let [since, taken] = [first, second].map(|append| model.history.event(append.event));
+    let place = at(partition, second.batch.base);
+    let what = format!("{} appended {place} for a {whose} that was replaced", taken.node);
+    let says = format!("offset {} has a later epoch of that {whose}", first.batch.base);
+    let violation =
+        Violation::new("zombie-write", &*what, Cause::NotFenced).because(since.id, says);
+    Some(violation.because(taken.id, what).of([place]))
+}
+
+/// Returns the event by which a process got the transactional id that had started after the transaction's own had got it.
+/// Of two processes that start together, the one that hears first may still be the later one.
+fn successor(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<EventId> {
+    let own = transaction.initialised;
+    model.transactions.initialised.iter().find_map(|(event, node, id)| {
+        let is_other = *event > own && *id == transaction.transactional_id;
+        if !is_other || *node == transaction.node || *event > transaction.over {
+            return None;
+        }
+        let mut between = model.history.events[own.0 as usize..event.0 as usize].iter();
+        let has_started = between.any(|it| {
+            it.node == **node && matches!(it.kind.machine(), Some(MachineEvent::Started { .. }))
+        });
+        has_started.then_some(*event)
+    })
+}
+
+fn not_fenced(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<Violation> {
+    let replaced = successor(model, transaction)?;
+    let mut acks = transaction.sent.iter().filter_map(|record| model.ack_of(record));
+    let (acked, event, what) = match acks.clone().find(|it| model.sent(it.record) > Some(replaced))
+    {
+        Some(acked) => (acked.clone(), acked.event, format!("{} was sent and acked", acked.record)),
+        None => {
+            let (told, _) = transaction.told.filter(|(_, it)| *it == TransactionResult::Commit)?;
+            transaction.commit_asked.filter(|asked| *asked > replaced)?;
+            (acks.next()?, told, format!("{} was committed", transaction.name()))
+        }
+    };
+    let other = &model.history.event(replaced).node;
+    let id = transaction.transactional_id;
+    let violation = Violation::new(
+        "zombie-write",
+        format!("{what} after {other} had replaced its producer"),
+        Cause::NotFenced,
+    )
+    .because(replaced, format!("{other} became the producer with transactional.id {id}"))
+    .because(event, what);
+    Some(violation.of([at(acked.partition, acked.offset)]))
+}
+
+/// Checks that a coordinator that aborts a transaction by itself also raises its producer's epoch. The producer would otherwise go
+/// on, and commit the rest of its records.
+fn aborted_in_same_epoch(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<Violation> {
+    let acked = transaction.sent.iter().find_map(|record| model.ack_of(record))?;
+    let log = model.transactions.uncompacted(acked.partition);
+    let batch = log.get(log.partition_point(|it| it.batch.last < acked.offset))?;
+    let marker = model.transactions.abort_of(&acked)?;
+    let (decided, _, reason) = decisions(model, transaction, batch.event..marker.event).next()?;
+    let is_same = batch.part?.producer_epoch == marker.part?.producer_epoch;
+    let is_known = !model.incarnations.was_made_again(acked.partition);
+    (is_same && is_known && reason != DecisionReason::Asked).then(|| {
+        let what = format!("{} was aborted, and its producer keeps its epoch", transaction.name());
+        Violation::new("zombie-write", &*what, Cause::NotFenced)
+            .because(decided.id, format!("{} aborted it: {reason}", decided.node))
+            .because(marker.event, what)
+            .of([at(acked.partition, acked.offset)])
+    })
+}
+
+/// Checks that no commit is confirmed after the coordinator has aborted the transaction by itself.
+fn committed_after_abort(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<Violation> {
+    let (told, _) = transaction.told.filter(|(_, result)| *result == TransactionResult::Commit)?;
+    let acked = transaction.sent.iter().find_map(|record| model.ack_of(record))?;
+    let (aborted, result, reason) = decisions(model, transaction, acked.event..told).last()?;
+    // A commit whose answer is slow may be followed by the transaction of a successor.
+    let mut processes = model.transactions.initialised.iter();
+    let has_successor = processes.any(|(event, _, id)| {
+        *event > transaction.initialised && *id == transaction.transactional_id
+    });
+    let is_aborted = result == TransactionResult::Abort
+        && reason != DecisionReason::Asked
+        && (transaction.commit_asked > Some(aborted.id) || !has_successor);
+    // Records that were taken after the abort have begun another transaction, which the commit ends.
+    let mut later = transaction.sent.iter().filter(|record| model.sent(record) > Some(aborted.id));
+    let is_begun_again = later.any(|record| model.ack_of(record).is_some());
+    (is_aborted && !is_begun_again).then(|| {
+        let what = format!("{} was aborted, and its commit was confirmed", transaction.name());
+        Violation::new("lost-write", what, Cause::WrongOutcome)
+            .because(aborted.id, format!("{} aborted it: {reason}", aborted.node))
+            .with(lifetime(transaction))
+            .of([at(acked.partition, acked.offset)])
+    })
+}
+
+/// Returns what coordinators decided for the transaction's id during these events.
+pub(super) fn decisions<'a>(
+    model: &Model<'a>,
+    transaction: &Transaction<'_>,
+    during: Range<EventId>,
+) -> impl Iterator<Item = (&'a Event, TransactionResult, DecisionReason)> {
+    model.transactions.coordinated.iter().filter_map(move |event| {
+        match event.kind.transaction()? {
+            (id, TransactionChange::Decided { result, reason })
+                if **id == *transaction.transactional_id && during.contains(&event.id) =>
+            {
+                Some((*event, *result, *reason))
+            }
+            _ => None,
+        }
+    })
+}
+
+/// Checks that the marker before a batch is not that of the batch's own transaction. With transaction version 1 a batch may
+/// rightly slip into the producer's next one.
+fn after_its_marker(
+    model: &Model<'_>,
+    transaction: &Transaction<'_>,
+    partition: &TopicPartition,
+    [marker, late]: [Append; 2],
+) -> Option<Violation> {
+    if marker.event < transaction.begun {
+        return None;
+    }
+    let (decided, result, _) =
+        decisions(model, transaction, transaction.begun..marker.event).next()?;
+    let is_another_open = model.transactions.all.iter().any(|other| {
+        other.transactional_id == transaction.transactional_id
+            && other.begun != transaction.begun
+            && other.begun < late.event
+            && other.over > decided.id
+    });
+    if is_another_open {
+        return None;
+    }
+    let name = transaction.name();
+    let place = at(partition, late.batch.base);
+    let what = format!("{place} of {name} was appended behind its marker");
+    let violation = Violation::new("late-write", what, Cause::LateAppend)
+        .because(decided.id, format!("{} decided on {name}: {result}", decided.node))
+        .because(marker.event, format!("its marker was appended at offset {}", marker.batch.base))
+        .because(late.event, format!("{} appended {place}", model.history.event(late.event).node));
+    Some(violation.of([place]))
+}
+
+/// Returns the beginning of a transaction, and its end as its program knows it.
+pub(super) fn lifetime(transaction: &Transaction<'_>) -> impl Iterator<Item = Evidence> + use<> {
+    let began = Evidence::new(transaction.begun, format!("{} began", transaction.name()));
+    let told = transaction.told;
+    let told = told.map(|(end, it)| Evidence::new(end, format!("its program was told: {it}")));
+    [began].into_iter().chain(told)
+}

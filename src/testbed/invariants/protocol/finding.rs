@@ -1,0 +1,116 @@
+//! Defines a violation of the protocol, and what it may lead to.
+
+use retrial_history::EventId;
+use retrial_model::Model;
+use retrial_plan::{Cause, Exemption};
+use retrial_types::TopicPartition;
+
+use crate::violation::Violation;
+
+/// A violation of the protocol. Its cause names the kind of bug.
+#[derive(Clone, Debug)]
+pub(crate) struct Finding {
+    /// The event from which on it had consequences.
+    pub at: EventId,
+    /// The group that it concerns. Without one it concerns all that use the partition of its records.
+    pub group: Option<String>,
+    pub violation: Violation,
+    pub exemption: Option<Exemption>,
+}
+
+/// Findings, and the number of checks.
+#[derive(Default)]
+pub(super) struct Findings {
+    pub examined: u64,
+    pub all: Vec<Finding>,
+}
+
+impl Findings {
+    /// Adds a violation that happened at its last evidence.
+    pub(super) fn add(&mut self, group: Option<&str>, violation: Violation) -> &mut Finding {
+        let at = violation.why.last().map(|last| last.event).unwrap_or_default();
+        let place = self.all.len();
+        self.all.push(Finding { at, group: group.map(str::to_owned), violation, exemption: None });
+        &mut self.all[place]
+    }
+
+    pub(super) fn of_kind(&self, kind: Cause) -> impl Iterator<Item = &Finding> {
+        self.all.iter().filter(move |finding| finding.violation.cause == kind)
+    }
+}
+
+impl Finding {
+    /// Sets the event from which on it had consequences.
+    pub(super) fn since(&mut self, at: EventId) -> &mut Self {
+        self.at = at;
+        self
+    }
+
+    /// Exempts it if the condition holds. The first exemption counts.
+    pub(super) fn unless(&mut self, applies: bool, exemption: Exemption) -> &mut Self {
+        self.except(applies.then_some(exemption))
+    }
+
+    /// Exempts it by the first of these, if there is one.
+    pub(super) fn except(&mut self, exemptions: impl IntoIterator<Item = Exemption>) -> &mut Self {
+        self.exemption = self.exemption.or(exemptions.into_iter().next());
+        self
+    }
+
+    /// Exempts it if this producer, member or group is a real program: the check relies on its inner state.
+    pub(super) fn if_simulated(&mut self, model: &Model<'_>, client: &str) -> &mut Self {
+        self.unless(is_real(model, client), Exemption::RealClient)
+    }
+
+    fn partition(&self) -> Option<&TopicPartition> {
+        self.violation.records.first().map(|record| &record.partition)
+    }
+
+    /// True if it is about the visibility of records, in the partition in which a replica had missed a marker before.
+    pub(super) fn may_follow_from_missed(&self, marker: &Finding) -> bool {
+        use Cause::*;
+        let kind = self.violation.cause;
+        let is_about_visibility = matches!(kind, MarkerMissed | TransactionNotEnded | WrongOutcome)
+            || matches!(kind, AbortNotSkipped | ReadPastOpenTransaction | WrongRecordsPolled)
+            || matches!(kind, RemovedByCompaction | WrongAnswer | WrongShareState);
+        is_about_visibility && marker.at <= self.at && marker.partition() == self.partition()
+    }
+
+    /// True if the violation of a guarantee of `of` came later, and is in its partition and its group.
+    pub(crate) fn explains(&self, model: &Model<'_>, of: &str, violation: &Violation) -> bool {
+        use Cause::{
+            AbortNotSkipped, MarkerMissed, TransactionNotEnded, Unexplained, WrongOutcome,
+        };
+        let is_cause = match self.exemption {
+            None | Some(Exemption::SequenceReused) => true,
+            // A missed marker changes only which records are visible.
+            Some(Exemption::MarkerMissed) if self.violation.cause == MarkerMissed => matches!(
+                violation.cause,
+                Unexplained | AbortNotSkipped | TransactionNotEnded | WrongOutcome
+            ),
+            Some(_) => false,
+        };
+        let is_there = match (self.partition(), &violation.records[..]) {
+            (Some(partition), []) => {
+                Model::is_of(partition, of) || model.topics_of(of).contains(&partition.topic.0)
+            }
+            (Some(partition), records) => records.iter().any(|it| it.partition == *partition),
+            (None, _) => self.group.is_some(),
+        };
+        // A guarantee of a topic may report the same anomaly of a group.
+        let is_same = violation.anomaly == self.violation.anomaly
+            && !model.history.setup.groups.contains_key(of);
+        is_cause
+            && is_there
+            && violation.why.last().is_none_or(|last| last.event >= self.at)
+            && self.group.as_ref().is_none_or(|group| group == of || is_same)
+    }
+}
+
+/// True if the producer, member or group is a real program.
+pub(super) fn is_real(model: &Model<'_>, client: &str) -> bool {
+    // A further client of a process has its machine's name before a `+`.
+    let machine = client.split_once('+').map_or(client, |(machine, _)| machine);
+    let group = model.history.setup.groups.get(client);
+    model.is_program(machine) || group.is_some_and(|group| group.program)
+}

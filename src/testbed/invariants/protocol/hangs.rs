@@ -1,0 +1,92 @@
+//! Checks that a trial stalls only for a reason: every simulated client has done its work by then, or has an exemption.
+
+use retrial_history::{Event, EventId, Failure, TransactionChange};
+use retrial_model::Model;
+use retrial_plan::Cause;
+use retrial_types::SortedMap;
+
+use super::finding::{Findings, is_real};
+use super::{shares, stuck};
+use crate::exemptions::{of_lag, of_producer, of_settling};
+use crate::replicas::Replicas;
+use crate::violation::Violation;
+
+pub(super) fn check(model: &Model<'_>, replicas: &Replicas<'_>, findings: &mut Findings) {
+    let Some(end) = model.stood_still else { return };
+    for (group, _) in model.history.setup.groups.iter().filter(|(_, it)| !it.reader) {
+        for partition in model.logs.keys().filter(|it| model.topics_of(group).contains(&it.topic.0))
+        {
+            let next = match model.shares.contains_key(&**group) {
+                true => shares::unfinished(model, group, partition),
+                false => stuck::unprocessed(model, group, partition),
+            };
+            let Some(next) = next else { continue };
+            let exemptions = of_lag(model, replicas, group, &next);
+            let violation =
+                hang(end, format!("{group} never gets past {next}"), Cause::NoOwner).of([next]);
+            findings.add(Some(group), violation).if_simulated(model, group).except(exemptions);
+        }
+        if is_rebalancing(model, group) {
+            let violation = hang(end, format!("{group} never ends its rebalance"), Cause::NoOwner);
+            let exemption = of_settling(model, replicas, group);
+            findings.add(Some(group), violation).if_simulated(model, group).except(exemption);
+        }
+    }
+    for producer in unfinished_producers(model).filter(|it| model.group_of(it).is_none()) {
+        let violation = hang(end, format!("{producer} never finishes"), Cause::SendStuck);
+        let exemption = of_producer(model, replicas, producer);
+        findings.add(None, violation).if_simulated(model, producer).except(exemption);
+    }
+}
+
+fn hang(end: EventId, what: String, kind: Cause) -> Violation {
+    Violation::new("hang", &*what, kind).because(end, what)
+}
+
+fn is_rebalancing(model: &Model<'_>, group: &str) -> bool {
+    let state = model.final_states.get(group);
+    state.is_some_and(|(_, state)| !matches!(*state, "Stable" | "Empty" | "Dead" | "Unknown"))
+}
+
+fn unfinished_producers<'m>(model: &'m Model<'_>) -> impl Iterator<Item = &'m str> {
+    let producers = model.history.setup.producers.keys();
+    producers.map(|name| &**name).filter(|name| model.is_running(name))
+}
+
+/// Checks that no producer waits, when the trial stalls, for a marker that a healthy partition has rejected.
+pub(super) fn of_markers(model: &Model<'_>, stalls: &Findings, findings: &mut Findings) {
+    let Some(end) = model.stood_still else { return };
+    if stalls.all.iter().all(|it| it.exemption.is_some()) {
+        return;
+    }
+    for producer in unfinished_producers(model).filter(|it| !is_real(model, it)) {
+        let Some((rejection, error)) = refused_marker(model, producer, end) else { continue };
+        let what = format!("a marker of {producer} was rejected with {error}, and never written");
+        let violation = Violation::new("hanging-transaction", &*what, Cause::TransactionNotEnded);
+        findings.add(None, violation.because(rejection.id, what));
+    }
+}
+
+/// Returns the error because of which the producer's transaction before this moment still lacks a marker. The records of
+/// its next transaction have to wait for that.
+pub fn refused_marker<'a>(
+    model: &Model<'a>,
+    node: &str,
+    then: EventId,
+) -> Option<(&'a Event, &'a Failure)> {
+    let initialised = &model.transactions.initialised;
+    let (.., id) = initialised.iter().rfind(|(event, by, _)| *event < then && ***by == *node)?;
+    let mut refused = SortedMap::new();
+    for event in model.transactions.coordinated.iter().take_while(|event| event.id < then) {
+        match event.kind.transaction().filter(|(of, _)| ***of == **id) {
+            Some((_, TransactionChange::MarkerRefused { partition, error })) => {
+                refused.insert(partition, (*event, error));
+            }
+            Some((_, TransactionChange::MarkerWritten { partition })) => {
+                refused.remove(partition);
+            }
+            _ => {}
+        }
+    }
+    refused.into_values().min_by_key(|(event, _)| event.id)
+}

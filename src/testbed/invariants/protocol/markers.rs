@@ -1,0 +1,103 @@
+//! Finds records whose marker is gone from a compacted log. The producer's next marker then decides on them, or none.
+//!
+//! A cleaner removes a marker `delete.retention.ms` after the last record of its transaction. To remove it earlier is a
+//! bug. A replica that is away for that long never gets the marker, and keeps the records. Kafka permits that.
+
+use std::time::Duration;
+
+use retrial_history::{BatchAt, Event, NodeName};
+use retrial_model::{Append, Model};
+use retrial_plan::Cause;
+use retrial_types::{Offset, SortedMap, TopicPartition};
+use rustc_hash::FxHashMap as HashMap;
+
+use super::finding::Findings;
+use crate::violation::{Violation, at};
+
+/// The events by which replicas got a batch at each offset, each with that batch. Compaction changes its checksum.
+type Copies<'a> = HashMap<Offset, Vec<(&'a Event, BatchAt)>>;
+
+pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+    for (partition, log) in &model.logs {
+        let is_compacted = model.is_compacted(partition);
+        let is_again = model.incarnations.was_made_again(partition);
+        if !is_compacted || is_again || model.transactions.all.is_empty() {
+            continue;
+        }
+        let copies = copies(model, partition);
+        // The first batch of each producer since its last marker.
+        let mut open = SortedMap::new();
+        for &append in model.transactions.uncompacted(partition) {
+            if !(log.start..log.end).contains(&append.batch.base) {
+                continue;
+            }
+            if append.marker().is_none() {
+                open.entry(append.producer).or_insert(append);
+                continue;
+            }
+            let Some(first) = open.remove(&append.producer) else { continue };
+            findings.examined += 1;
+            let Some((cause, what)) = why_gone(model, partition, &copies, [first, append]) else {
+                continue;
+            };
+            let place = at(partition, first.batch.base);
+            let says =
+                format!("the marker of {place} was appended at offset {}", append.batch.base);
+            let violation = Violation::new("lost-marker", &*what, cause)
+                .because(append.event, says)
+                .because(log.event, what);
+            findings.add(None, violation.of([place])).since(first.event);
+        }
+    }
+}
+
+fn copies<'a>(model: &Model<'a>, partition: &TopicPartition) -> Copies<'a> {
+    let mut copies = Copies::default();
+    for event in &model.history.events {
+        let Some((_, change)) = event.kind.log().filter(|(of, _)| *of == partition) else {
+            continue;
+        };
+        if let Some(batch) = change.batch() {
+            copies.entry(batch.base).or_default().push((event, batch));
+        }
+    }
+    copies
+}
+
+/// Returns why a replica has records of the transaction that begins with `first`, and lacks its marker.
+fn why_gone(
+    model: &Model<'_>,
+    partition: &TopicPartition,
+    copies: &Copies<'_>,
+    [first, marker]: [Append; 2],
+) -> Option<(Cause, String)> {
+    let place = at(partition, first.batch.base);
+    let has = |replica: &NodeName, wanted: BatchAt| {
+        copies[&wanted.base]
+            .iter()
+            .find(|(copy, it)| copy.node == *replica && it.epoch == wanted.epoch)
+    };
+    let is_left = !model.fates.is_marker(partition, marker.batch.base)
+        && model.fates.batches(partition).iter().any(|(batch, _)| {
+            batch.producer_id == first.producer
+                && (first.batch.base..marker.batch.base).contains(&batch.base)
+        });
+    let stays =
+        model.history.setup.topics.get(&partition.topic.0).and_then(|it| it.tombstones_stay);
+    let replicas = model.incarnations.last(partition).replicas().iter();
+    let away = replicas.filter(|replica| has(replica, first.batch).is_some()).find(|replica| {
+        // A marker that compaction has rewritten may be an empty batch, once its time is over.
+        has(replica, marker.batch).is_none_or(|(copy, got)| {
+            let age = Duration::from_nanos(copy.at - model.history.event(marker.event).at);
+            *got != marker.batch && stays.is_some_and(|stays| age >= stays)
+        })
+    });
+    match away {
+        Some(away) => {
+            Some((Cause::MarkerMissed, format!("{away} has {place}, and never got its marker")))
+        }
+        None => is_left.then(|| {
+            (Cause::RemovedByCompaction, format!("compaction removed the marker of {place}"))
+        }),
+    }
+}

@@ -1,0 +1,170 @@
+//! Checks that each transaction ends, and that it ends as its application was told.
+
+use retrial_history::{DecisionReason, EventId, Fate, TransactionResult};
+use retrial_model::{Model, Promise, Transaction};
+use retrial_plan::{Cause, Exemption};
+use retrial_types::{Offset, TopicPartition};
+
+use super::fencing::{decisions, lifetime};
+use super::finding::{Findings, is_real};
+use crate::exemptions::may_forget_producer;
+use crate::violation::{Evidence, Violation, at};
+
+type Place<'a> = (&'a TopicPartition, Offset);
+
+pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+    if model.no_end().is_some() {
+        return;
+    }
+    for (partition, (event, stable)) in &model.last_stable {
+        left_open(model, (partition, *stable), *event, findings);
+    }
+    for transaction in &model.transactions.all {
+        ended_otherwise(model, transaction, findings);
+    }
+}
+
+/// Checks that consumers with `read_committed` can read the log to its end.
+fn left_open(
+    model: &Model<'_>,
+    (partition, stable): Place<'_>,
+    end: EventId,
+    findings: &mut Findings,
+) {
+    let batches = model.fates.batches(partition);
+    let Some(log) = model.logs.get(partition).filter(|_| !batches.is_empty()) else { return };
+    let open = batches.iter().filter(|(_, fate)| *fate == Fate::Open).map(|(batch, _)| batch.base);
+    let open = open.chain([stable]).filter(|offset| *offset < log.end).map(|offset| {
+        let record = log.at(offset).and_then(|record| record.id.as_ref());
+        (offset, record.and_then(|record| model.transactions.of_record(record)))
+    });
+    // An application may still be busy with its transaction while the logs are read back.
+    let over = open.filter(|(_, it)| it.is_none_or(|it| it.over <= model.read_back));
+    let Some((offset, transaction)) = over.min_by_key(|(offset, _)| *offset) else { return };
+    let place = at(partition, offset);
+    let late = transaction.and_then(|it| late_append(model, it, (partition, offset)));
+    let is_unverified = late.is_some() && model.history.setup.skips_verification;
+    // Only its epoch fences a producer that was replaced.
+    let is_forgotten = late.as_ref().zip(transaction).is_some_and(|(late, transaction)| {
+        let append = model.history.event(late.event);
+        replacement(model, transaction).is_some_and(|event| event < append.id)
+            && may_forget_producer(
+                model,
+                partition,
+                append.at - model.history.event(transaction.begun).at,
+            )
+    });
+    let cause = if late.is_some() { Cause::LateAppend } else { Cause::TransactionNotEnded };
+    let was_over = transaction.map(|it| Evidence::new(it.over, format!("{} was over", it.name())));
+    let since = late.as_ref().or(was_over.as_ref()).map_or(end, |it| it.event);
+    let violation = Violation::new(
+        "hanging-transaction",
+        format!("the transaction with {place} never ended"),
+        cause,
+    )
+    .with(was_over.into_iter().chain(late))
+    .because(end, format!("no marker follows {place}"))
+    .of([place]);
+    let finding = findings.add(None, violation).since(since);
+    finding.unless(is_unverified, Exemption::LateTransactionRequest);
+    finding.unless(is_forgotten, Exemption::ProducerStateExpired);
+    // A real program may end with an open transaction whose timeout is longer than the trial.
+    let setup = &model.history.setup;
+    let has_programs =
+        !setup.programs.is_empty() || setup.groups.values().any(|group| group.program);
+    finding.unless(
+        transaction.map_or(has_programs, |it| is_real(model, it.node)),
+        Exemption::RealClient,
+    );
+}
+
+/// Returns the append of a record, if it came when its transaction was over or its producer replaced.
+fn late_append(
+    model: &Model<'_>,
+    transaction: &Transaction<'_>,
+    (partition, offset): Place<'_>,
+) -> Option<Evidence> {
+    let append = model.transactions.append_of(partition, offset.0)?;
+    let leader = &model.history.event(append).node;
+    (append > last_moment(model, transaction)).then(|| {
+        Evidence::new(append, format!("{leader} appended {} only then", at(partition, offset)))
+    })
+}
+
+/// Returns the end of the transaction, or the event by which another process got its transactional id before that.
+fn last_moment(model: &Model<'_>, transaction: &Transaction<'_>) -> EventId {
+    replacement(model, transaction).map_or(transaction.over, |event| transaction.over.min(event))
+}
+
+fn replacement(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<EventId> {
+    let mut later =
+        model.transactions.initialised.iter().filter(|it| it.0 > transaction.initialised);
+    later.find(|(.., id)| *id == transaction.transactional_id).map(|(event, ..)| *event)
+}
+
+/// Checks that the records that the logs have of a transaction are all committed, or all aborted, as its application was told.
+fn ended_otherwise(model: &Model<'_>, transaction: &Transaction<'_>, findings: &mut Findings) {
+    let counts = |(partition, offset): &Place<'_>| model.fates.counts(partition, *offset);
+    let places = transaction.sent.iter().map(|record| model.transactions.places(record));
+    let committed = places.clone().find_map(|places| places.iter().copied().find(counts));
+    let mut hidden =
+        places.filter(|places| !places.iter().any(counts)).filter_map(|it| it.first().copied());
+    let (place, result, what) = match (transaction.promise(), committed, hidden.next()) {
+        (Promise::Aborted, Some(place), _) => {
+            (place, TransactionResult::Commit, "was not committed, but this record is")
+        }
+        (Promise::Committed, _, Some(place)) | (Promise::Unknown, Some(_), Some(place)) => {
+            (place, TransactionResult::Abort, "was committed, but this record is not")
+        }
+        _ => return,
+    };
+    let until = match result {
+        TransactionResult::Commit => transaction
+            .commit_asked
+            .unwrap_or(transaction.over)
+            .min(last_moment(model, transaction)),
+        TransactionResult::Abort => transaction.over,
+    };
+    let mut during = decisions(model, transaction, transaction.begun..EventId(until.0 + 1));
+    let decision = during.find(|(_, it, _)| *it == result);
+    // `fencing` checks the commits that follow a timeout.
+    if decision.is_some_and(|(.., why)| why == DecisionReason::Timeout) {
+        return;
+    }
+    let unasked = decision.filter(|(.., why)| *why == DecisionReason::Asked);
+    let unasked = unasked.map(|(event, ..)| {
+        Evidence::new(
+            event.id,
+            format!("{} ended it on a request that was not meant for it", event.node),
+        )
+    });
+    let late =
+        late_append(model, transaction, place).filter(|_| result == TransactionResult::Commit);
+    let (cause, request) = match (late, unasked) {
+        (Some(late), _) => (Cause::LateAppend, Some(late)),
+        (None, Some(unasked)) => (Cause::LateEnd, Some(unasked)),
+        (None, None) => (Cause::WrongOutcome, None),
+    };
+    let is_permitted = request.is_some()
+        && (model.history.setup.skips_verification || may_keep_epoch(model, transaction));
+    let violation =
+        Violation::new("wrong-outcome", format!("{} {what}", transaction.name()), cause)
+            .with(lifetime(transaction).chain(request))
+            .of([at(place.0, place.1)]);
+    findings
+        .add(None, violation)
+        .unless(is_permitted, Exemption::LateTransactionRequest)
+        .if_simulated(model, transaction.node);
+}
+
+/// True if a marker of the transaction has the epoch of its records, as with transaction version 1.
+fn may_keep_epoch(model: &Model<'_>, transaction: &Transaction<'_>) -> bool {
+    let mut places = transaction.sent.iter().flat_map(|record| model.transactions.places(record));
+    places.any(|(partition, offset)| {
+        let log = model.transactions.uncompacted(partition);
+        let batch = log.get(log.partition_point(|it| it.batch.last < *offset)).copied();
+        let epochs = [batch, model.transactions.marker_behind(partition, *offset)]
+            .map(|append| Some(append?.part?.producer_epoch));
+        epochs[0] == epochs[1]
+    })
+}

@@ -1,0 +1,255 @@
+//! Checks each poll: it has the records at the consumer's position, and only those that the consumer may see.
+
+use retrial_history::{
+    ClientEvent, Delivery, Event, EventId, Fate, LoggedRecord, NodeName, OUT_OF_RANGE,
+    PositionReason, ReplicaChange,
+};
+use retrial_model::{Model, may_remove};
+use retrial_plan::{Cause, Exemption};
+use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
+
+use super::copies::is_on_some_disk_gone;
+use super::finding::{Findings, is_real};
+use super::watermarks::Watermarks;
+use crate::violation::{Violation, at};
+
+struct Reads<'i, 'a> {
+    model: &'i Model<'a>,
+    marks: Watermarks<'a>,
+    /// The last time that each consumer was told that a position is out of range.
+    out_of_range: SortedMap<&'a NodeName, EventId>,
+    /// The events by which a consumer took up a position behind the high watermark.
+    too_far: SortedSet<EventId>,
+    /// The brokers that take themselves for leaders.
+    leaders: SortedSet<(&'a TopicPartition, &'a NodeName)>,
+    /// The first offset of each transaction in the logs at the end, and that of its marker. Ascending.
+    transactions: SortedMap<&'a TopicPartition, Vec<(Offset, Offset)>>,
+}
+
+pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+    let mut reads = Reads {
+        model,
+        marks: Watermarks::default(),
+        out_of_range: SortedMap::new(),
+        too_far: SortedSet::new(),
+        leaders: SortedSet::new(),
+        transactions: model.logs.keys().map(|it| (*it, transactions(model, it))).collect(),
+    };
+    for event in &model.history.events {
+        reads.marks.take(event);
+        reads.follow_leaders(event);
+        // The wire does not show a real consumer's position, nor which records it drops.
+        if let Some(group) = model.group_of(&event.node).filter(|it| !is_real(model, it)) {
+            reads.take(event, group, findings);
+        }
+    }
+}
+
+fn transactions(model: &Model<'_>, partition: &TopicPartition) -> Vec<(Offset, Offset)> {
+    let mut open = SortedMap::new();
+    let mut all = Vec::new();
+    for (batch, _) in model.fates.batches(partition) {
+        match batch.marker {
+            None => drop(open.entry(batch.producer_id).or_insert(batch.base)),
+            Some(_) => all.extend(open.remove(&batch.producer_id).map(|first| (first, batch.base))),
+        }
+    }
+    all.sort_unstable();
+    all
+}
+
+/// Checks that no fetch returns a record before some broker has shown it as committed.
+pub(super) fn committed_only(model: &Model<'_>, findings: &mut Findings) {
+    for group in model.history.setup.groups.keys() {
+        let polls = model.group(group).polls.iter();
+        findings.examined += polls.map(|poll| poll.kind.polled().len() as u64).sum::<u64>();
+        if let Some(violation) = above_high_watermark(model, group) {
+            findings.add(Some(group), violation);
+        }
+    }
+}
+
+/// Returns the first record that the group got before any broker had shown it as committed. Such a record is seldom lost
+/// afterwards, so the logs at the end hardly ever show this.
+pub fn above_high_watermark(model: &Model<'_>, group: &str) -> Option<Violation> {
+    // The high watermarks of Apache Kafka show only in some of its responses.
+    if model.history.setup.apache_kafka {
+        return None;
+    }
+    let mut marks = Watermarks::default();
+    model.history.events.iter().find_map(|event| {
+        marks.take(event);
+        let records = event.kind.polled();
+        records.first().filter(|_| model.group_of(&event.node) == Some(group))?;
+        records.iter().find_map(|record| uncommitted(&marks, event, group, record))
+    })
+}
+
+fn uncommitted(
+    marks: &Watermarks<'_>,
+    poll: &Event,
+    group: &str,
+    record: &Delivery,
+) -> Option<Violation> {
+    let behind = marks.lacks(&record.partition, record.offset)?;
+    let place = at(&record.partition, record.offset);
+    let what = format!("{group} got {place}, which is above the high watermark");
+    let violation = Violation::new("uncommitted-read", what, Cause::ReadAboveHighWatermark);
+    Some(
+        violation.with([behind]).because(poll.id, format!("{} got {place}", poll.node)).of([place]),
+    )
+}
+
+impl<'a> Reads<'_, 'a> {
+    fn follow_leaders(&mut self, event: &'a Event) {
+        match event.kind.replica() {
+            Some((partition, ReplicaChange::Leads { .. })) => {
+                _ = self.leaders.insert((partition, &event.node))
+            }
+            Some((partition, ReplicaChange::Follows { .. })) => {
+                _ = self.leaders.remove(&(partition, &event.node))
+            }
+            None if event.kind.is_stop() => self.leaders.retain(|(_, node)| **node != event.node),
+            _ => {}
+        }
+    }
+
+    fn take(&mut self, event: &'a Event, group: &str, findings: &mut Findings) {
+        if event.kind.is_error(OUT_OF_RANGE) {
+            self.out_of_range.insert(&event.node, event.id);
+        }
+        if let Some(violation) = self.false_reset(event) {
+            // A deposed leader lacks the last records, and a position from `seek()` has no epoch that would tell it so.
+            let leaders = self
+                .leaders
+                .iter()
+                .filter(|(led, _)| **led == violation.records[0].partition)
+                .count();
+            findings.add(Some(group), violation).unless(leaders > 1, Exemption::DeposedLeader);
+        }
+        if let Some(ClientEvent::PositionSet { partition, offset, .. }) = event.kind.client()
+            && self.marks.of(partition).is_none_or(|(shown, _)| shown < *offset)
+        {
+            self.too_far.insert(event.id);
+        }
+        let setup = &self.model.history.setup.groups[group];
+        let mut cursors = SortedMap::new();
+        for record in event.kind.polled() {
+            let Delivery { partition, offset, .. } = record;
+            let stood = cursors.insert(partition, (*offset + 1, event.id));
+            let stood = stood.or_else(|| self.model.position(&event.node, partition, event.id));
+            // `committed_only` reports a record above the high watermark.
+            if self.marks.lacks(partition, *offset).is_some()
+                || !self.is_as_at_the_end(partition, event.id)
+            {
+                continue;
+            }
+            let mut found = None;
+            if setup.read_committed {
+                found = self.not_stable(event, record).or_else(|| self.aborted(event, record));
+            }
+            // A share group has no position.
+            if let Some(stood) = stood.filter(|_| setup.delivery_limit.is_none()) {
+                found = found.or_else(|| self.misplaced(event, group, record, stood));
+            }
+            if let Some(violation) = found {
+                findings.add(Some(group), violation);
+            }
+        }
+    }
+
+    /// True if what was committed in the partition at this event is what its log has at the end, apart from deletions.
+    fn is_as_at_the_end(&self, partition: &TopicPartition, event: EventId) -> bool {
+        let incarnations = &self.model.incarnations;
+        let incarnation = incarnations.at(partition, event);
+        !incarnation.is_deleted() && !incarnations.is_again(partition, incarnation)
+    }
+
+    /// Checks that each transaction that began before the record has a committed marker.
+    fn not_stable(&self, poll: &Event, record: &Delivery) -> Option<Violation> {
+        let Delivery { partition, offset, .. } = record;
+        let (shown, _) = self.marks.of(partition)?;
+        let all = self.transactions.get(partition)?;
+        let before = &all[..all.partition_point(|(first, _)| first <= offset)];
+        let (first, marker) = before.iter().find(|(_, marker)| *marker >= shown)?;
+        let place = at(partition, *offset);
+        let what =
+            format!("{} got {place} while the transaction from offset {first} was open", poll.node);
+        let violation = Violation::new("uncommitted-read", &*what, Cause::ReadPastOpenTransaction);
+        Some(
+            violation.with(self.marks.lacks(partition, *marker)).because(poll.id, what).of([place]),
+        )
+    }
+
+    fn aborted(&self, poll: &Event, record: &Delivery) -> Option<Violation> {
+        let fate = self.model.fates.of_record(&record.partition, record.offset);
+        fate.filter(|fate| *fate == Fate::Aborted)?;
+        let place = at(&record.partition, record.offset);
+        let what = format!("{} got {place}, whose transaction is aborted", poll.node);
+        let violation = Violation::new("aborted-read", &*what, Cause::AbortNotSkipped);
+        Some(violation.because(poll.id, what).of([place]))
+    }
+
+    /// Checks that the record is the next one from the consumer's position on.
+    fn misplaced(
+        &self,
+        poll: &Event,
+        group: &str,
+        record: &Delivery,
+        (cursor, since): (Offset, EventId),
+    ) -> Option<Violation> {
+        let Delivery { partition, offset, .. } = record;
+        if *offset == cursor {
+            return None;
+        }
+        let mut passed = self.model.logs.get(partition)?.between(cursor, *offset).iter();
+        let wrong = if *offset < cursor {
+            *offset
+        } else {
+            passed.find(|it| self.is_owed(group, partition, it))?.offset
+        };
+        let node = &poll.node;
+        let what = format!("{node} was at {}, and got offset {offset} next", at(partition, cursor));
+        let is_gone =
+            *offset > cursor && is_on_some_disk_gone(self.model, partition, wrong, poll.id);
+        let cause = if is_gone { Cause::RemovedByCompaction } else { Cause::WrongRecordsPolled };
+        let violation = Violation::new("misplaced-poll", what, cause)
+            .because(since, format!("{node} was at {}", at(partition, cursor)))
+            .because(poll.id, format!("{node} received offset {offset}"));
+        Some(violation.of([at(partition, wrong)]))
+    }
+
+    /// True if no replica may leave the record out. Each compacts its log by itself.
+    fn is_owed(&self, group: &str, partition: &TopicPartition, record: &LoggedRecord) -> bool {
+        let acked = record.id.as_ref().and_then(|id| self.model.ack_of(id));
+        self.model.may_read(group, partition, record.offset)
+            && acked.is_some_and(|acked| !may_remove(self.model, &acked))
+    }
+
+    /// Checks that a consumer gives up its position only if the log does not have it.
+    fn false_reset(&self, event: &'a Event) -> Option<Violation> {
+        let ClientEvent::PositionSet { partition, offset, why } = event.kind.client()? else {
+            return None;
+        };
+        let node = &event.node;
+        let (cursor, since) = self.model.position(node, partition, event.id)?;
+        let is_out_of_range = why.is_reset() && self.out_of_range.get(node) > Some(&since);
+        let start = self.model.incarnations.at(partition, event.id).start_at(event.id);
+        let (shown, _) = self.marks.of(partition)?;
+        // A consumer asks for the committed offset only if it has no position.
+        let is_asked = matches!(why, PositionReason::LogTruncated | PositionReason::Committed);
+        let is_false = (is_out_of_range || is_asked)
+            && (start..=shown).contains(&cursor)
+            && *offset != cursor
+            && !self.too_far.contains(&since)
+            && self.is_as_at_the_end(partition, event.id);
+        is_false.then(|| {
+            let place = at(partition, cursor);
+            let what = format!("{node} gave up its position {place}, which is in the log");
+            Violation::new("false-reset", what, Cause::PositionGivenUp)
+                .because(since, format!("{node} was at {place}"))
+                .because(event.id, format!("{node} went to offset {offset} ({why})"))
+                .of([place])
+        })
+    }
+}

@@ -1,0 +1,306 @@
+//! Checks that a write is confirmed only when the followers have it, and that a failed one is in no log.
+
+use std::collections::VecDeque;
+
+use retrial_history::{
+    ClientEvent, Event, EventId, EventKind, LogChange, NodeName, OffsetReach, Outcome,
+    ProgramEvent, RecordId, ReplicaChange, TransactionResult,
+};
+use retrial_model::{Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use retrial_plan::Cause;
+use retrial_types::{Offset, SortedMap, TopicPartition};
+use rustc_hash::FxHashMap as HashMap;
+
+use super::finding::Findings;
+use super::watermarks::Watermarks;
+use crate::replicas::METADATA;
+use crate::violation::{Violation, at};
+
+/// The appends to the topic of one kind of coordinators.
+#[derive(Default)]
+struct Appends<'a> {
+    /// Those that no high watermark has passed yet, by partition.
+    waiting: SortedMap<&'a TopicPartition, VecDeque<(Offset, EventId)>>,
+    /// The last one that is committed.
+    committed: Option<EventId>,
+    /// The last one of all.
+    last: Option<EventId>,
+}
+
+impl<'a> Appends<'a> {
+    fn take(&mut self, event: &'a Event, partition: &'a TopicPartition, marks: &Watermarks<'_>) {
+        match &event.kind {
+            EventKind::Log { change: LogChange::Appended { base_offset, .. }, .. } => {
+                self.last = Some(event.id);
+                match marks.of(partition) {
+                    Some(_) => {
+                        let waiting = self.waiting.entry(partition).or_default();
+                        // An earlier leader's appends from here on are truncated.
+                        waiting.retain(|(offset, _)| offset < base_offset);
+                        waiting.push_back((*base_offset, event.id));
+                    }
+                    None => self.committed = Some(event.id),
+                }
+            }
+            EventKind::Replica { change: ReplicaChange::HighWatermark { offset }, .. } => {
+                let Some(waiting) = self.waiting.get_mut(partition) else { return };
+                while let Some((_, append)) = waiting.front().filter(|(base, _)| base < offset) {
+                    self.committed = self.committed.max(Some(*append));
+                    waiting.pop_front();
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// True if nothing that was appended after this event is committed.
+    fn has_none_since(&self, event: EventId) -> bool {
+        self.last.is_some() && self.committed.is_none_or(|committed| committed < event)
+    }
+}
+
+#[derive(Default)]
+struct Responses<'a> {
+    marks: Watermarks<'a>,
+    offsets: Appends<'a>,
+    transactions: Appends<'a>,
+    /// The commits of each consumer that have no response yet.
+    committing: HashMap<&'a NodeName, Vec<(&'a [OffsetReach], EventId)>>,
+    /// The last acknowledgement in the open transaction of each program.
+    acked: HashMap<&'a NodeName, EventId>,
+    /// The sends that failed for certain.
+    failed: HashMap<&'a RecordId, EventId>,
+    /// The first request of each leader for another ISR that has no response yet.
+    asking: HashMap<(&'a NodeName, &'a TopicPartition), EventId>,
+    /// The last request of each leader, with the partition epoch that it names.
+    asked_last: HashMap<(&'a NodeName, &'a TopicPartition), (EventId, i32)>,
+    /// The last partition epoch that the committed metadata has shown.
+    partition_epochs: HashMap<&'a TopicPartition, i32>,
+    /// The last time that a high watermark of the metadata log rose.
+    metadata_committed: Option<EventId>,
+}
+
+pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+    let mut responses = Responses::default();
+    for event in &model.history.events {
+        responses.marks.take(event);
+        if let Some((partition, change)) = event.kind.replica() {
+            responses.of_controller(event, partition, change, findings);
+        }
+        match &event.kind {
+            EventKind::Log { partition, .. } | EventKind::Replica { partition, .. } => {
+                match partition.topic.as_str() {
+                    OFFSETS_TOPIC => responses.offsets.take(event, partition, &responses.marks),
+                    TRANSACTIONS_TOPIC => {
+                        responses.transactions.take(event, partition, &responses.marks)
+                    }
+                    _ => {}
+                }
+            }
+            EventKind::Partition { partition, change } => {
+                responses
+                    .partition_epochs
+                    .extend(change.partition_epoch().map(|it| (partition, it)));
+            }
+            EventKind::Program(of_program) => {
+                responses.of_producer(model, event, of_program, findings)
+            }
+            EventKind::Client(of_client) => {
+                responses.of_consumer(model, event, of_client, findings)
+            }
+            _ => {}
+        }
+    }
+    if !responses.failed.is_empty() {
+        responses.failed_and_written(model, findings);
+    }
+}
+
+impl<'a> Responses<'a> {
+    fn of_producer(
+        &mut self,
+        model: &Model<'_>,
+        event: &'a Event,
+        of_program: &'a ProgramEvent,
+        findings: &mut Findings,
+    ) {
+        let node = &event.node;
+        match of_program {
+            ProgramEvent::SendEnded { record, outcome: Outcome::Ok, partition, offset } => {
+                self.acked.insert(node, event.id);
+                findings.examined += 1;
+                let setup = model.history.setup.producers.get(&record.producer);
+                let Some(partition) = partition else { return };
+                if setup.is_none_or(|producer| &*producer.acks != "all") || *offset < Offset(0) {
+                    return;
+                }
+                if let Some(behind) = self.marks.lacks(partition, *offset) {
+                    let place = at(partition, *offset);
+                    let mut logged =
+                        model.logs.get(partition).into_iter().flat_map(|log| log.records);
+                    // Another offset is no early response if the record was committed there.
+                    let other = logged.find(|it| it.id.as_ref() == Some(record));
+                    let other = other.filter(|it| self.marks.lacks(partition, it.offset).is_none());
+                    let (cause, but) = match other {
+                        Some(other) => {
+                            (Cause::WrongAnswer, format!("and is at offset {}", other.offset))
+                        }
+                        None => (Cause::AnsweredEarly, "above the high watermark".to_owned()),
+                    };
+                    let what = format!("{record} was acked at {place}, {but}");
+                    let violation = Violation::new("early-answer", &*what, cause);
+                    findings
+                        .add(None, violation.with([behind]).because(event.id, what).of([place]));
+                }
+            }
+            ProgramEvent::SendEnded { record, outcome: Outcome::Failed { .. }, .. } => {
+                self.failed.insert(record, event.id);
+            }
+            ProgramEvent::OffsetsSent { outcome: Outcome::Ok, .. } => {
+                self.acked.insert(node, event.id);
+            }
+            ProgramEvent::TransactionBegun => {
+                self.acked.remove(node);
+            }
+            ProgramEvent::TransactionEnded {
+                result: TransactionResult::Commit,
+                outcome: Outcome::Ok,
+            } => {
+                self.committed(model, event, findings);
+            }
+            _ => {}
+        }
+    }
+
+    /// Checks that the outcome of a confirmed transaction is replicated.
+    fn committed(&mut self, model: &Model<'_>, event: &'a Event, findings: &mut Findings) {
+        let node = &event.node;
+        let Some(acked) = self.acked.remove(node) else { return };
+        findings.examined += 1;
+        if !self.transactions.has_none_since(acked) {
+            return;
+        }
+        let (cause, lacks) = match self.transactions.last > Some(acked) {
+            true => (Cause::AnsweredEarly, "replicated"),
+            false => (Cause::WrongOutcome, "written"),
+        };
+        let what = format!("a transaction of {node} was confirmed, and no outcome is {lacks}");
+        let violation = Violation::new("early-answer", &*what, cause)
+            .because(acked, "its last write was acked")
+            .because(event.id, what);
+        // The wire does not show to which transaction a repeated EndTxn belongs.
+        findings.add(model.group_of(node), violation).if_simulated(model, node);
+    }
+
+    /// Checks that the controller confirms a new ISR only when it has committed something since the request.
+    fn of_controller(
+        &mut self,
+        event: &'a Event,
+        partition: &'a TopicPartition,
+        change: &ReplicaChange,
+        findings: &mut Findings,
+    ) {
+        let replica = (&event.node, partition);
+        match change {
+            ReplicaChange::HighWatermark { .. } if partition.topic.as_str() == METADATA => {
+                self.metadata_committed = Some(event.id);
+            }
+            ReplicaChange::IsrChangeAsked { partition_epoch, .. } => {
+                self.asking.entry(replica).or_insert(event.id);
+                self.asked_last.insert(replica, (event.id, *partition_epoch));
+            }
+            ReplicaChange::IsrConfirmed { partition_epoch, .. } => {
+                if let Some((asked, known)) = self.asked_last.remove(&replica)
+                    && *partition_epoch > known + 1
+                {
+                    findings.add(None, outdated_isr(event, partition, asked, known));
+                }
+                let Some(asked) = self.asking.remove(&replica) else { return };
+                let is_new =
+                    self.partition_epochs.get(partition).is_some_and(|it| it < partition_epoch);
+                findings.examined += 1;
+                if is_new && self.metadata_committed.is_some_and(|committed| committed < asked) {
+                    let node = &event.node;
+                    let what = format!(
+                        "the controller confirmed an ISR of {partition}, and has not committed it"
+                    );
+                    let violation = Violation::new("early-answer", &*what, Cause::AnsweredEarly)
+                        .because(asked, format!("{node} asked for another ISR"))
+                        .because(event.id, what);
+                    findings.add(None, violation.of([at(partition, Offset(0))]));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn of_consumer(
+        &mut self,
+        model: &Model<'_>,
+        event: &'a Event,
+        of_client: &'a ClientEvent,
+        findings: &mut Findings,
+    ) {
+        let node = &event.node;
+        match of_client {
+            ClientEvent::CommitInvoked { offsets, .. } if !offsets.is_empty() => {
+                self.committing.entry(node).or_default().push((offsets, event.id));
+            }
+            ClientEvent::CommitEnded { offsets, outcome, .. } => {
+                let Some(open) = self.committing.get_mut(node) else { return };
+                // Of equal commits the last one counts as ended, so that each is judged by the earliest call.
+                let Some(first) = open.iter().position(|(its, _)| its == offsets) else { return };
+                let asked = open[first].1;
+                let last = open.iter().rposition(|(its, _)| its == offsets).unwrap_or(first);
+                open.remove(last);
+                findings.examined += 1;
+                if *outcome == Outcome::Ok && self.offsets.has_none_since(asked) {
+                    let what = format!("a commit of {node} was confirmed, and is not replicated");
+                    let violation = Violation::new("early-answer", &*what, Cause::AnsweredEarly)
+                        .because(asked, format!("{node} sent a commit"))
+                        .because(event.id, what);
+                    findings.add(model.group_of(node), violation);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn failed_and_written(&self, model: &Model<'_>, findings: &mut Findings) {
+        for (partition, log) in &model.logs {
+            for record in log.records {
+                let Some((id, failed)) =
+                    record.id.as_ref().and_then(|id| self.failed.get_key_value(id))
+                else {
+                    continue;
+                };
+                // The records of an aborted transaction fail, wherever they are.
+                if model.fates.counts(partition, record.offset) {
+                    let place = at(partition, record.offset);
+                    let what = format!("{id} has failed for certain, and is at {place}");
+                    let violation = Violation::new("failed-write", what, Cause::WrongAnswer)
+                        .because(*failed, format!("the program was told that {id} is not written"))
+                        .because(log.event, format!("the log holds it at {place}"));
+                    findings
+                        .add(None, violation.of([place]))
+                        .since(*failed)
+                        .if_simulated(model, &id.producer);
+                }
+            }
+        }
+    }
+}
+
+/// Returns the violation of a controller that confirmed an ISR although the partition had changed since its leader asked.
+fn outdated_isr(
+    answer: &Event,
+    partition: &TopicPartition,
+    asked: EventId,
+    epoch: i32,
+) -> Violation {
+    let what = format!("the controller took an outdated request for another ISR of {partition}");
+    Violation::new("outdated-isr", &*what, Cause::NotFenced)
+        .because(asked, format!("{} asked in partition epoch {epoch}", answer.node))
+        .because(answer.id, what)
+        .of([at(partition, Offset(0))])
+}

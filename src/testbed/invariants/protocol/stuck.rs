@@ -1,0 +1,245 @@
+//! Finds clients that stay stuck when all is healed: a partition that no member owns, an owner that does not get its next record,
+//! and a producer that sends no more.
+//!
+//! The last two need no logs, because the client that reads them back may hang in the same way.
+
+use retrial_history::{
+    ClientEvent, EventId, EventKind, GroupChange, MachineEvent, NodeName, Outcome, Phase,
+    ProgramEvent, TrialEvent,
+};
+use retrial_model::{A_MINUTE, Model};
+use retrial_plan::{Cause, RecordAt};
+use retrial_types::{Offset, SortedMap, TopicPartition};
+
+use super::finding::Findings;
+use crate::exemptions::{of_lag, of_ownership};
+use crate::replicas::Replicas;
+use crate::violation::{Violation, at};
+
+/// By so many nanoseconds after the last change of the cluster a producer has connected and knows its leaders.
+const RECONNECTED: u64 = 4_000_000_000;
+/// So many records in a row are no bad luck.
+const FAILURES_OF_A_STUCK_PRODUCER: usize = 5;
+
+pub(super) fn of_producers(model: &Model<'_>, findings: &mut Findings) {
+    for producer in model.history.setup.producers.keys() {
+        if let Some(violation) = stuck_producer(model, producer) {
+            findings.add(None, violation).if_simulated(model, producer);
+        }
+    }
+}
+
+pub(super) fn of_groups(model: &Model<'_>, replicas: &Replicas<'_>, findings: &mut Findings) {
+    let groups = model.history.setup.groups.iter();
+    for (group, _) in groups.filter(|(_, it)| !it.reader && it.delivery_limit.is_none()) {
+        for violation in stuck_owners(model, group) {
+            let exemptions = of_lag(model, replicas, group, &violation.records[0]);
+            findings.add(Some(group), violation).if_simulated(model, group).except(exemptions);
+        }
+        let partitions =
+            model.logs.keys().filter(|it| model.topics_of(group).contains(&it.topic.0));
+        for partition in partitions.filter(|_| model.no_end().is_none()) {
+            let unowned =
+                lag(model, group, partition).and_then(|it| without_owner(model, group, &it));
+            let Some((since, violation)) = unowned else { continue };
+            let exemptions = of_ownership(model, replicas, group, partition);
+            findings
+                .add(Some(group), violation)
+                .since(since)
+                .if_simulated(model, group)
+                .except(exemptions);
+        }
+    }
+}
+
+/// Returns the positions that the group's members have set in the partition, in order.
+fn positions<'m>(
+    model: &'m Model<'_>,
+    group: &'m str,
+    partition: &'m TopicPartition,
+) -> impl Iterator<Item = Offset> {
+    let all = model.positions_in(group, partition, model.incarnations.last(partition));
+    all.filter_map(|event| match event.kind.client()? {
+        ClientEvent::PositionSet { offset, .. } => Some(*offset),
+        _ => None,
+    })
+}
+
+/// Returns the first record that the group can read and has not committed.
+fn lag(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Option<RecordAt> {
+    let log = model.logs.get(partition)?;
+    let reached =
+        model.last_commit(group, partition).or_else(|| positions(model, group, partition).last());
+    let mut later = log.between(reached.unwrap_or_default(), log.end).iter();
+    later.find(|it| model.may_read(group, partition, it.offset)).map(|it| at(partition, it.offset))
+}
+
+/// The same, unless the group has processed the partition's last record or has moved past it. Then only a commit is missing.
+pub(super) fn unprocessed(
+    model: &Model<'_>,
+    group: &str,
+    partition: &TopicPartition,
+) -> Option<RecordAt> {
+    let first = lag(model, group, partition)?;
+    let mut records = model.logs.get(partition)?.records.iter();
+    let last = records.rfind(|record| model.may_read(group, partition, record.offset))?;
+    let entry = model.ledgers.entry(group, partition, last.offset, last.id.as_ref());
+    let is_done = entry.is_some_and(|entry| !entry.processed.is_empty())
+        || positions(model, group, partition).last() > Some(last.offset);
+    (!is_done).then_some(first)
+}
+
+/// Checks whether a producer whose records were taken before has given up all those since the heal, without sending any.
+fn stuck_producer(model: &Model<'_>, producer: &str) -> Option<Violation> {
+    let events = &model.history.events;
+    let heal = events.iter().position(|event| {
+        matches!(event.kind.trial(), Some(TrialEvent::Phase { phase: Phase::Heal }))
+    })?;
+    let changed = events[heal..].iter().rfind(|it| it.kind.partition_change().is_some());
+    let calm = changed.unwrap_or(&events[heal]);
+    let mut failures = Vec::new();
+    for event in events[calm.id.0 as usize..].iter().filter(|event| *event.node == *producer) {
+        match &event.kind {
+            EventKind::Program(ProgramEvent::SendEnded { record, outcome, partition, .. }) => {
+                let sent = model.history.event(model.sent(record)?);
+                match outcome {
+                    _ if sent.at < calm.at + RECONNECTED => {}
+                    Outcome::Failed { error } if &*error.name == "TimeoutException" => {
+                        failures.push((event, partition.as_ref()?));
+                    }
+                    _ => return None,
+                }
+            }
+            EventKind::Client(_) if event.at >= calm.at + RECONNECTED => return None,
+            _ => {}
+        }
+    }
+    let (failed, partition) = *failures.get(FAILURES_OF_A_STUCK_PRODUCER - 1)?;
+    let mut acked = model.acked.iter();
+    let last = acked.rfind(|it| *it.record.producer == *producer && it.partition == partition)?;
+    let what = format!("{producer} never sends to {partition} again");
+    let violation = Violation::new("stuck-send", what, Cause::SendStuck)
+        .because(last.event, format!("{} was acked", last.record))
+        .because(calm.id, "the cluster has healed")
+        .because(failed.id, "one record after the other expires unsent");
+    let is_there =
+        !model.incarnations.last(partition).is_deleted() && !model.is_leaderless(partition);
+    is_there.then(|| violation.of([at(partition, last.offset)]))
+}
+
+/// Returns the members that had not got the next record of their partition for a minute when the trial stalled.
+fn stuck_owners(model: &Model<'_>, group: &str) -> Vec<Violation> {
+    let Some(end) = model.stood_still.map(|end| model.history.event(end)) else {
+        return Vec::new();
+    };
+    // A transaction that may still be open holds up the records after it.
+    if model.logs.is_empty() && model.transactions.all.iter().any(|it| it.told.is_none()) {
+        return Vec::new();
+    }
+    let holdings = model.group(group).holdings.until(end.id);
+    let stuck = holdings.iter().filter_map(|(&partition, holdings)| {
+        let holding = holdings.iter().find(|it| it.ended.is_none())?;
+        let member = &holding.began.node;
+        let cursor = model.position(member, partition, end.id);
+        let log = model.logs.get(partition);
+        let next = model.acked.iter().find(|it| {
+            it.partition == partition
+                && cursor.is_none_or(|(cursor, _)| cursor <= it.offset)
+                && !model.transactions.may_be_aborted(it.record)
+        })?;
+        let mut records = log.into_iter().flat_map(|log| log.records);
+        let last = records.rfind(|record| model.may_read(group, partition, record.offset));
+        let entry =
+            last.and_then(|it| model.ledgers.entry(group, partition, it.offset, it.id.as_ref()));
+        let since = cursor.map_or(holding.began.id, |(_, since)| since);
+        let is_due = end.at.saturating_sub(model.history.event(since.max(next.event)).at)
+            >= A_MINUTE
+            && log.is_none_or(|_| last.is_some_and(|last| last.offset >= next.offset))
+            && entry.is_none_or(|entry| entry.processed.is_empty())
+            && model.incarnations.at(partition, next.event).deletion_of(next.offset).is_none()
+            && !model.incarnations.was_made_again(partition);
+        is_due.then(|| {
+            let place = at(partition, next.offset);
+            let what = format!("{member} has {partition}, and never gets {place}");
+            let (cause, says) = match cursor {
+                Some((offset, _)) => {
+                    (Cause::WrongRecordsPolled, format!("{member} is at {offset}"))
+                }
+                None => (why_no_position(model, group), format!("{member} never finds a position")),
+            };
+            Violation::new("stuck-poll", &*what, cause)
+                .because(since, says)
+                .because(end.id, what)
+                .of([place])
+        })
+    });
+    stuck.collect()
+}
+
+/// A consumer waits for its committed offset for as long as a transaction may replace that.
+fn why_no_position(model: &Model<'_>, group: &str) -> Cause {
+    let mut changes = model.group(group).decisions.iter().filter_map(|event| event.kind.group());
+    match changes.any(|(_, change)| matches!(change, GroupChange::OffsetsPending { .. })) {
+        true => Cause::TransactionNotEnded,
+        false => Cause::NoOwner,
+    }
+}
+
+/// Checks whether members ran at the end and none of them read the partition. Returns since when.
+fn without_owner(
+    model: &Model<'_>,
+    group: &str,
+    unread: &RecordAt,
+) -> Option<(EventId, Violation)> {
+    let partition: &TopicPartition = &unread.partition;
+    let end = model.stood_still.unwrap_or(model.logs.get(partition)?.event);
+    // The members that run, each with true if it reads the partition.
+    let mut members: SortedMap<&NodeName, bool> = SortedMap::new();
+    let mut since = model.incarnations.last(partition).created();
+    let mut says = format!("{partition} was created");
+    for event in model.history.events.iter().take_while(|event| event.id < end) {
+        if model.group_of(&event.node) != Some(group) {
+            continue;
+        }
+        let node = &event.node;
+        let had_it = match &event.kind {
+            EventKind::Machine(MachineEvent::Started { .. })
+            | EventKind::Client(ClientEvent::LeftGroup { .. }) => members.insert(node, false),
+            EventKind::Machine(MachineEvent::Stopped { .. })
+            | EventKind::Program(ProgramEvent::ConsumerClosed) => members.remove(node),
+            EventKind::Client(
+                ClientEvent::Revoked { partitions } | ClientEvent::Lost { partitions },
+            ) if partitions.contains(partition) => members.insert(node, false),
+            EventKind::Client(ClientEvent::Joined { partitions, .. })
+                if partitions.contains(partition) =>
+            {
+                members.insert(node, true);
+                None
+            }
+            _ => None,
+        };
+        if had_it == Some(true) {
+            since = event.id;
+            says = format!("{node} stopped to read {partition}");
+        }
+    }
+    if model.incarnations.last(partition).is_deleted()
+        || !members.keys().any(|member| has_joined(model, member, end))
+        || members.values().any(|reads| *reads)
+    {
+        return None;
+    }
+    let what = format!("{group} has members, and none of them got {partition}");
+    let violation = Violation::new("no-owner", &*what, Cause::NoOwner).because(since, says);
+    Some((since, violation.because(end, what).of([unread.clone()])))
+}
+
+/// True if the member's last process has joined its group before this event, and has not left it since.
+fn has_joined(model: &Model<'_>, member: &NodeName, before: EventId) -> bool {
+    let own =
+        model.history.events[..before.0 as usize].iter().rev().filter(|it| it.node == *member);
+    let mut of_process = own.take_while(|event| {
+        !event.kind.is_stop() && !matches!(event.kind.client(), Some(ClientEvent::LeftGroup { .. }))
+    });
+    of_process.any(|event| matches!(event.kind.client(), Some(ClientEvent::Joined { .. })))
+}

@@ -1,0 +1,188 @@
+//! Checks that an acknowledged record stays in its log until a replica loses it, or its time is over.
+
+use retrial_history::{Event, EventId, LogChange};
+use retrial_model::{Acked, FinalLog, Model, covers, may_remove};
+use retrial_plan::{Cause, Exemption};
+use retrial_types::Offset;
+
+use super::finding::{Findings, is_real};
+use crate::exemptions::is_clock_skewed;
+use crate::replicas::{Replicas, lost_by_election};
+use crate::violation::{Breaches, Evidence, Violation, at};
+
+pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+    for acked in model.acked.iter().filter(|it| it.offset < Offset(0) && awaits_replicas(model, it))
+    {
+        if let Some(violation) = without_offset(model, acked) {
+            findings.add(None, violation).if_simulated(model, &acked.record.producer);
+        }
+    }
+    if !model.incarnations.have_deletions() {
+        return;
+    }
+    // Real programs set the timestamps by which retention goes.
+    for is_of_program in [false, true] {
+        let of = |acked: &Acked<'_>| is_real(model, &acked.record.producer) == is_of_program;
+        for violation in deleted_too_early(model, of) {
+            let finding = findings.add(None, violation);
+            finding.unless(is_of_program, Exemption::RealClient);
+            finding.unless(is_clock_skewed(model, finding.at), Exemption::ClockSkew);
+        }
+    }
+}
+
+fn awaits_replicas(model: &Model<'_>, acked: &Acked<'_>) -> bool {
+    model.history.setup.producers.get(&acked.record.producer).is_some_and(|it| &*it.acks == "all")
+}
+
+/// Checks that a record that was acknowledged without an offset is in its log. Kafka responds so to an old duplicate.
+fn without_offset(model: &Model<'_>, acked: &Acked<'_>) -> Option<Violation> {
+    let Acked { record, partition, event, .. } = *acked;
+    let is_kept = !model.incarnations.at(partition, event).is_deleted() && event < model.read_back;
+    let log = model.logs.get(partition).filter(|log| is_kept && log.is_whole())?;
+    log.records.iter().all(|it| it.id.as_ref() != Some(record)).then(|| {
+        let what = format!("{record} was acked without an offset, and is not in {partition}");
+        let violation = Violation::new("lost-write", &*what, Cause::WrongAnswer);
+        violation.because(event, what).of([at(partition, Offset(0))])
+    })
+}
+
+/// Returns a violation for each deletion that took some of these records too early: before `retention.ms` had passed since they
+/// were sent, or beyond the offset that an operator had named.
+pub fn deleted_too_early(model: &Model<'_>, of: impl Fn(&Acked<'_>) -> bool) -> Vec<Violation> {
+    let mut violations = Breaches::new();
+    for acked in model.acked.iter().filter(|acked| of(acked)) {
+        let Some(deletion) = early_deletion(model, acked) else { continue };
+        let place = at(acked.partition, acked.offset);
+        violations.add(deletion, place.clone(), || {
+            let node = &model.history.event(deletion).node;
+            let topic = &model.history.setup.topics[&acked.partition.topic.0];
+            let by = if topic.deleted_before.is_some() { "DeleteRecords" } else { "retention" };
+            let says = format!("{} was acked at {place}", acked.record);
+            Violation::new(
+                "lost-write",
+                format!("{says} and deleted too early"),
+                Cause::DeletedEarly,
+            )
+            .because(acked.event, says)
+            .because(deletion, format!("{by} on {node} deleted it before its time"))
+            .of([place])
+        });
+    }
+    violations.into_violations()
+}
+
+fn early_deletion(model: &Model<'_>, acked: &Acked<'_>) -> Option<EventId> {
+    let topic = model.history.setup.topics.get(&acked.partition.topic.0)?;
+    let deleted = model.incarnations.at(acked.partition, acked.event).expiry_of(acked.offset)?;
+    if let Some(before) = topic.deleted_before {
+        return (acked.offset >= before).then_some(deleted);
+    }
+    let kept = topic.retention?.as_nanos();
+    // An offset may have had another record before. With acks=0 the offset is not known.
+    let sent = model.sent(acked.record).filter(|sent| deleted > *sent)?;
+    let [sent, gone] = [sent, deleted].map(|id| model.history.event(id).at);
+    (acked.offset >= Offset(0) && u128::from(gone - sent) < kept).then_some(deleted)
+}
+
+/// Checks the acknowledged records that are not at their offsets at the end, although no leader began without them.
+pub(super) fn at_end(model: &Model<'_>, replicas: &Replicas<'_>, findings: &mut Findings) {
+    if model.no_end().is_some() {
+        return;
+    }
+    for acked in &model.acked {
+        let Acked { record, partition, offset, event } = *acked;
+        let Some(log) = model.logs.get(partition) else { continue };
+        let is_due = offset >= log.start
+            && (offset < log.end || event < model.read_back)
+            && !model.incarnations.at(partition, event).is_deleted();
+        if !is_due || model.is_in_log(acked) || may_remove(model, acked) {
+            continue;
+        }
+        if was_truncated(model, replicas, acked) {
+            continue;
+        }
+        let Some((cause, why)) = why_gone(model, log, acked) else { continue };
+        let is_reuse = cause == Cause::TakenForDuplicate
+            && (is_real(model, &record.producer) || model.history.setup.apache_kafka)
+            && repeats_a_sequence(model, model.history.event(why.event));
+        let place = at(partition, offset);
+        let says = format!("{record} was acked at {place}");
+        let now = match log.at(offset).and_then(|it| it.id.as_ref()) {
+            Some(other) => format!("{place} holds {other}"),
+            None => format!("{partition} holds nothing at {offset}"),
+        };
+        let violation =
+            Violation::new("lost-write", format!("{says} and is not in the log"), cause)
+                .because(event, says)
+                .because(log.event, now)
+                .with([why])
+                .of([place]);
+        findings
+            .add(None, violation)
+            .since(event)
+            .unless(is_reuse, Exemption::SequenceReused)
+            .unless(model.history.setup.apache_kafka, Exemption::NotObservable)
+            .if_simulated(model, &record.producer);
+    }
+}
+
+/// True if an election or a recovery took the record. `replicas` checks whether they were allowed to.
+fn was_truncated(model: &Model<'_>, replicas: &Replicas<'_>, acked: &Acked<'_>) -> bool {
+    let Acked { partition, offset, event, .. } = *acked;
+    let election = replicas.partition(partition).and_then(|it| lost_by_election(it, offset, event));
+    if awaits_replicas(model, acked) {
+        // The power loss of one replica does not take a replicated record.
+        return election.is_some_and(|it| it.cause != Cause::UnflushedPowerLoss);
+    }
+    let mut recoveries = model.recoveries.get(partition).into_iter().flatten();
+    election.is_some() || recoveries.any(|(recovery, end)| *recovery > event && *end <= offset)
+}
+
+/// True if the batch that the leader took for the original has the sequence number of the supposed retry.
+fn repeats_a_sequence(model: &Model<'_>, duplicate: &Event) -> bool {
+    let Some((partition, LogChange::Deduplicated { base_offset, base_sequence })) =
+        duplicate.kind.log()
+    else {
+        return false;
+    };
+    model.history.events[..duplicate.id.0 as usize].iter().any(|event| {
+        matches!(event.kind.log(), Some((of, LogChange::Appended { base_offset: offset, base_sequence: sequence, .. }))
+            if of == partition && offset == base_offset && sequence == base_sequence)
+    })
+}
+
+/// Returns why an acknowledged record is not at its offset, although no replica has lost it.
+fn why_gone(model: &Model<'_>, log: &FinalLog<'_>, acked: &Acked<'_>) -> Option<(Cause, Evidence)> {
+    let Acked { record, partition, offset, event } = *acked;
+    let sent = model.sent(record)?;
+    if let Some(there) = log.records.iter().find(|it| it.id.as_ref() == Some(record)) {
+        let says = format!("{record} is at {}", at(partition, there.offset));
+        return Some((Cause::WrongAnswer, Evidence::new(log.event, says)));
+    }
+    // The marker is not about it if the offset holds another record.
+    let is_other = log.at(offset).is_some_and(|it| it.id.as_ref() != Some(record));
+    if let Some(marker) = model.transactions.abort_of(acked).filter(|_| !is_other) {
+        let says = format!("the marker at offset {} aborts it", marker.batch.base);
+        return Some((Cause::WrongOutcome, Evidence::new(marker.event, says)));
+    }
+    let mut meanwhile = model.history.events.get(sent.0 as usize..event.0 as usize)?.iter();
+    let duplicate = meanwhile.rfind(|it| match it.kind.log() {
+        Some((of, LogChange::Deduplicated { base_offset, .. })) => {
+            of == partition && *base_offset <= offset
+        }
+        _ => false,
+    });
+    let cleaning = model.cleanings.iter().find(|it| covers(it, acked));
+    match (cleaning.filter(|_| log.at(offset).is_none()), duplicate) {
+        (Some(cleaning), _) => {
+            let says = format!("{} compacted {partition}", cleaning.node);
+            Some((Cause::RemovedByCompaction, Evidence::new(cleaning.id, says)))
+        }
+        (None, Some(duplicate)) => {
+            let says = format!("{} took its batch for a retry", duplicate.node);
+            Some((Cause::TakenForDuplicate, Evidence::new(duplicate.id, says)))
+        }
+        (None, None) => None,
+    }
+}

@@ -1,0 +1,123 @@
+//! Checks the end of a trial: each partition has a leader, its full ISR, and equal logs that are all committed.
+
+use retrial_history::{Event, EventId, NodeName};
+use retrial_model::END;
+use retrial_plan::Exemption;
+use retrial_types::Offset;
+
+use super::invariant::{Invariant, Seen};
+use super::partition::{Partition, Replica};
+use super::{divergence::Divergence, log::Placed};
+use crate::violation::Evidence;
+
+/// For so many nanoseconds a batch may be on its way to the followers: ten times the default of `replica.fetch.wait.max.ms`.
+const ON_ITS_WAY: u64 = 5_000_000_000;
+
+/// Returns the first event that is too near the end for its batch to be judged. A partition never rests if its followers wait
+/// for `replica.fetch.min.bytes`, and a group commits by a timer.
+pub(super) fn first_young(events: &[Event]) -> EventId {
+    let end = events.last().map_or(0, |last| last.at);
+    EventId(events.partition_point(|event| event.at + ON_ITS_WAY <= end) as u32)
+}
+
+/// Judges a partition at `event`, when everything has healed and settled. Appends from `young` on may be on their way.
+pub(super) fn judge(partition: &mut Partition<'_>, event: EventId, young: EventId) -> Vec<Seen> {
+    let Some(reported) = &partition.reported else { return Vec::new() };
+    if reported.replicas.len() < 2 {
+        return Vec::new();
+    }
+    // A wiped disk comes back as another log directory, and Kafka never elects a replica whose directory is gone. If
+    // that replica was the last one in sync, the partition waits for an operator.
+    let last_isr = partition.isrs.values().rfind(|isr| !isr.is_empty());
+    let is_gone = last_isr.is_some_and(|isr| isr.is_subset(&partition.wiped));
+    if reported.leader.is_none() && is_gone {
+        return Vec::from_iter(partition.exempt(Exemption::LastReplicaWiped));
+    }
+    let id = partition.id;
+    let since = reported.event;
+    let mut found = Vec::new();
+    let mut is_recent = false;
+    match reported.leader {
+        None => found.push(not_healed(format!("{id} has no leader"), since, event)),
+        Some(leader) => {
+            let replica = partition.replicas.get(&**leader);
+            if replica.is_some_and(|it| it.leads.is_none()) && !partition.was_alone {
+                let what = format!("{leader} is the leader of {id}, and does not lead it");
+                found.push(not_healed(what, since, event));
+            }
+            if reported.isr != reported.replicas {
+                let missing: Vec<_> =
+                    reported.replicas.difference(&reported.isr).copied().collect();
+                let what = format!("{} not in the ISR of {id}", missing.join(", "));
+                found.push(not_healed(what, since, event));
+            }
+            let due = unequal(partition, leader, young);
+            is_recent = due.is_none() && unequal(partition, leader, END).is_some();
+            found.extend(due.map(|Unequal { what, since, divergence }| {
+                let epoch = divergence.as_ref().map_or(i32::MIN, |(_, own)| own.batch.epoch);
+                let divergence = divergence.map(|(node, own)| Divergence { node, own, event });
+                Seen { divergence, epoch, ..not_healed(what, since, event) }
+            }));
+        }
+    }
+    partition.exempted.extend(is_recent.then_some(Exemption::RecentAppend));
+    partition.examine(Invariant::Heals);
+    found
+}
+
+/// Returns the violation of a partition that was not healed at `event`, and had been so since `since`.
+fn not_healed(what: String, since: EventId, event: EventId) -> Seen {
+    let why =
+        vec![Evidence::new(since, what.clone()), Evidence::new(event, "everything has healed")];
+    Seen::new(Invariant::Heals, what, why)
+}
+
+struct Unequal {
+    what: String,
+    since: EventId,
+    /// The replica that holds other records, and the first of them.
+    divergence: Option<(NodeName, Placed)>,
+}
+
+/// Returns the first difference between a replica's log and the leader's.
+fn unequal(partition: &Partition<'_>, leader: &str, young: EventId) -> Option<Unequal> {
+    let reported = partition.reported.as_ref()?;
+    let empty = Replica::default();
+    let leads = partition.replicas.get(leader).filter(|it| !it.may_be_new).unwrap_or(&empty);
+    let id = partition.id;
+    let end = leads.log.end();
+    let on_their_way = partition.appends.iter().rev().take_while(|placed| placed.event >= young);
+    let due = on_their_way.map(|placed| placed.batch.base).fold(end, Offset::min);
+    let mut committed =
+        partition.committed.end().max(partition.compared_from).max(leads.high_watermark);
+    // A leader that keeps the high watermark of its checkpoint reports none in its term. Its followers show it.
+    if leads.high_watermark == Offset(0) {
+        let followed = partition.replicas.values().map(|replica| replica.high_watermark);
+        committed = followed.fold(committed, Offset::max);
+    }
+    if committed < due && end > leads.log.start() && !partition.was_alone {
+        let what = format!("{id} ends at {end} on {leader}, committed up to {committed}");
+        let since = leads.log.last().map_or(reported.event, |placed| placed.event);
+        return Some(Unequal { what, since, divergence: None });
+    }
+    reported.replicas.iter().filter(|node| **node != leader).find_map(|node| {
+        let replica = partition.replicas.get(node).filter(|it| !it.may_be_new).unwrap_or(&empty);
+        if !(due.max(committed).min(end)..=end).contains(&replica.log.end()) {
+            let theirs = replica.log.end();
+            let what = format!("{id} ends at {theirs} on {node}, at {end} on {leader}");
+            let since = replica.log.last().map_or(reported.event, |placed| placed.event);
+            return Some(Unequal { what, since, divergence: None });
+        }
+        let from = leads.log.start().max(replica.log.start()).max(partition.compared_from);
+        let ours = leads.log.between(from, end).iter();
+        let other = ours.zip(replica.log.between(from, end)).find(|(a, b)| a.batch != b.batch);
+        other.map(|(ours, theirs)| {
+            let offset: Offset = ours.batch.base.min(theirs.batch.base);
+            Unequal {
+                what: format!("{node} holds other records at {id}@{offset} than {leader}"),
+                since: theirs.event,
+                divergence: Some((NodeName::from(*node), *theirs)),
+            }
+        })
+    })
+}

@@ -1,0 +1,124 @@
+//! Defines the invariants, which hold at every moment of a trial, and their violations.
+
+use std::sync::Arc;
+
+use retrial_plan::{Exemption, named};
+use retrial_types::TopicPartition;
+use serde::Serialize;
+
+use super::divergence::Divergence;
+use crate::violation::{Evidence, Violation};
+
+/// A rule of replication or of the quorum.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Invariant {
+    /// Two brokers never lead a partition, or the quorum, in the same epoch.
+    OneLeaderPerEpoch,
+    /// A leader has every record that leaders of earlier epochs have shown as committed, and shows the same.
+    CommittedStays,
+    /// Below its high watermark, every replica has the records that leaders have shown.
+    ReplicasAgree,
+    /// A leader's high watermark is within the log of every member of the ISR, or of a majority of the quorum.
+    HighWatermarkWithinIsr,
+    /// As long as a broker leads in one epoch its high watermark does not fall.
+    HighWatermarkRises,
+    /// Leaders use only ISRs that the controller has decided.
+    IsrByController,
+    /// Only a leader appends producers' records, in an epoch that the controller gave it.
+    ServesInEpoch,
+    /// After the heal every partition has a leader, its full ISR, and equal logs that are all committed.
+    Heals,
+    /// A follower truncates no record that its leaders have shown as committed.
+    FollowersKeepCommitted,
+    /// A voter votes for one candidate in an epoch, unless its disk lost the vote.
+    OneVotePerEpoch,
+    /// After a recovery or a truncation a replica has the last batches and the transactions that its log has.
+    ProducersFollowLog,
+    /// A recovery finds all that the replica had synced, unless its disk lied or was damaged.
+    SyncedStays,
+    /// A reassignment removes replicas that are in sync only when the added ones have caught up.
+    ReassignmentWaits,
+    /// The controller takes a follower into the ISR only once for each request of a leader.
+    IsrByLeader,
+    /// A follower syncs a truncation before it appends more, and with `flush.messages=1` also each fetch.
+    FollowerSyncs,
+    /// A log has each offset that compaction has not passed over.
+    NoGap,
+}
+
+impl Invariant {
+    /// Every invariant, in the order of the variants.
+    pub const ALL: [Invariant; 16] = [
+        Invariant::OneLeaderPerEpoch,
+        Invariant::CommittedStays,
+        Invariant::ReplicasAgree,
+        Invariant::HighWatermarkWithinIsr,
+        Invariant::HighWatermarkRises,
+        Invariant::IsrByController,
+        Invariant::ServesInEpoch,
+        Invariant::Heals,
+        Invariant::FollowersKeepCommitted,
+        Invariant::OneVotePerEpoch,
+        Invariant::ProducersFollowLog,
+        Invariant::SyncedStays,
+        Invariant::ReassignmentWaits,
+        Invariant::IsrByLeader,
+        Invariant::FollowerSyncs,
+        Invariant::NoGap,
+    ];
+
+    /// Returns Jepsen's name, or Kafka's words, for a violation of the invariant.
+    pub(super) fn anomaly(self) -> &'static str {
+        match self {
+            Invariant::OneLeaderPerEpoch => "two-leaders",
+            Invariant::CommittedStays => "committed-lost",
+            Invariant::ReplicasAgree => "divergent",
+            Invariant::HighWatermarkWithinIsr => "high-watermark-too-high",
+            Invariant::HighWatermarkRises => "high-watermark-fell",
+            Invariant::IsrByController => "isr-of-its-own",
+            Invariant::ServesInEpoch => "stale-leader",
+            Invariant::Heals => "not-healed",
+            Invariant::FollowersKeepCommitted => "truncated-too-far",
+            Invariant::OneVotePerEpoch => "two-votes",
+            Invariant::ProducersFollowLog => "wrong-producer-state",
+            Invariant::SyncedStays => "synced-lost",
+            Invariant::ReassignmentWaits => "moved-too-early",
+            Invariant::IsrByLeader => "isr-unasked",
+            Invariant::FollowerSyncs => "sync-left-out",
+            Invariant::NoGap => "gap-in-log",
+        }
+    }
+}
+
+named!(Invariant);
+
+/// An invariant that broke.
+#[derive(Clone, PartialEq, Debug)]
+#[allow(missing_docs)]
+pub struct InvariantViolation {
+    pub invariant: Invariant,
+    pub partition: TopicPartition,
+    pub violation: Violation,
+    /// Set if Kafka itself does not keep the invariant here.
+    pub exemption: Option<Exemption>,
+}
+
+/// A violation before its cause is known.
+pub(super) struct Seen {
+    pub invariant: Invariant,
+    pub what: Arc<str>,
+    /// The first and last offset that are concerned.
+    pub offsets: Option<(retrial_types::Offset, retrial_types::Offset)>,
+    pub why: Vec<Evidence>,
+    /// The records that differ, if the violation is about such.
+    pub divergence: Option<Divergence>,
+    /// The oldest leader epoch of the records that are concerned.
+    pub epoch: i32,
+}
+
+impl Seen {
+    pub(crate) fn new(invariant: Invariant, what: impl Into<Arc<str>>, why: Vec<Evidence>) -> Self {
+        Seen { invariant, what: what.into(), offsets: None, why, divergence: None, epoch: i32::MIN }
+    }
+}

@@ -1,0 +1,251 @@
+//! Keeps the state of one partition: its replicas, its leaders, and what the controller last reported.
+
+use retrial_history::{BatchAt, ElectionKind, Event, EventId, NodeName};
+use retrial_plan::Exemption;
+use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
+use rustc_hash::FxHashMap as HashMap;
+
+use super::divergence::{DivergedFrom, Followed};
+use super::log::{Committed, Placed, ReplicaLog};
+use super::{invariant::Invariant, losses::Loss, producers::Author};
+
+/// One broker's replica.
+#[derive(Debug, Default)]
+pub(crate) struct Replica<'a> {
+    pub(super) log: ReplicaLog,
+    /// True if the partition has left the broker or has come to it, and no event has shown its log since.
+    pub(super) may_be_new: bool,
+    /// The log is durable before this offset.
+    pub(super) synced: Offset,
+    /// The truncation or the append under the present leader that it has to sync next.
+    pub(super) owes_sync: Option<&'a Event>,
+    pub(super) high_watermark: Offset,
+    /// The log has been compared with the committed batches up to here.
+    pub(super) compared: Offset,
+    /// The epoch in which it leads, and since when.
+    pub(super) leads: Option<(i32, EventId)>,
+    /// The fault by which it lost records, until it has them again.
+    pub(super) loss: Option<Loss>,
+    /// The leaders that it followed, and (`told`) where they reported that logs diverge, in order.
+    pub(super) followed: Vec<Followed<'a>>,
+    pub(super) told: Vec<DivergedFrom<'a>>,
+    /// The last marker of each producer that it has appended. Those at or behind the log's end are truncated.
+    pub(super) markers: SortedMap<i64, Placed>,
+    /// The ISR that it knows, with its partition epoch.
+    pub(super) confirmed: Option<(i32, SortedSet<&'a str>)>,
+}
+
+/// The state of the partition that the controller reported last.
+#[derive(Debug)]
+pub(crate) struct Reported<'a> {
+    pub leader: Option<&'a NodeName>,
+    pub epoch: i32,
+    pub partition_epoch: i32,
+    pub isr: SortedSet<&'a str>,
+    pub replicas: SortedSet<&'a str>,
+    pub event: EventId,
+}
+
+impl Reported<'_> {
+    /// Returns the state of a partition whose creation the history does not show.
+    pub(super) fn unknown(event: EventId) -> Self {
+        Reported {
+            leader: None,
+            epoch: -1,
+            partition_epoch: -1,
+            isr: SortedSet::new(),
+            replicas: SortedSet::new(),
+            event,
+        }
+    }
+}
+
+/// A broker began to lead.
+#[derive(Debug)]
+#[allow(missing_docs)]
+pub struct Takeover<'a> {
+    pub event: EventId,
+    pub leader: &'a NodeName,
+    pub epoch: i32,
+    /// The end of its log.
+    pub start: Offset,
+    pub previous: Option<&'a NodeName>,
+    /// The last stop of the previous leader's machine, if that is down or leads again.
+    pub stop: Option<EventId>,
+    pub how: Option<ElectionKind>,
+    /// The fault by which the new leader had lost records.
+    pub loss: Option<Loss>,
+    /// The log ends of the other replicas and their last events, without the previous leader's.
+    pub fetched: Vec<(&'a str, Offset, Option<EventId>)>,
+}
+
+/// A truncation of a log, other than by a recovery.
+#[derive(Debug)]
+#[allow(missing_docs)]
+pub struct Truncation<'a> {
+    pub event: EventId,
+    pub node: &'a NodeName,
+    pub from: Offset,
+    pub to: Offset,
+}
+
+/// The replicas of one partition.
+#[derive(Debug)]
+#[allow(missing_docs)]
+pub struct Partition<'a> {
+    pub id: &'a TopicPartition,
+    /// The topic's id: another topic of the same name begins from nothing.
+    pub(super) topic_id: &'a str,
+    pub(super) replicas: SortedMap<&'a str, Replica<'a>>,
+    /// The leader of each epoch, and since when.
+    pub(super) leaders: SortedMap<i32, (&'a NodeName, EventId)>,
+    pub(super) committed: Committed<'a>,
+    /// Batches before this offset are compared no more: compaction has rewritten them on some replica, or a leader has deleted
+    /// them. A follower then keeps what differs there for a moment, and never serves it.
+    pub(super) compared_from: Offset,
+    pub(super) reported: Option<Reported<'a>>,
+    /// The ISR of each partition epoch.
+    pub(super) isrs: SortedMap<i32, SortedSet<&'a str>>,
+    /// Leaders that the controller named, by epoch.
+    pub(super) granted: SortedMap<i32, Option<&'a NodeName>>,
+    /// How each epoch's leader was elected.
+    pub(super) elections: SortedMap<i32, (ElectionKind, EventId)>,
+    pub takeovers: Vec<Takeover<'a>>,
+    pub truncations: Vec<Truncation<'a>>,
+    /// Brokers whose disk was wiped.
+    pub(super) wiped: SortedSet<&'a str>,
+    /// The last damage to the bytes of one of its logs.
+    pub(super) damaged: Option<EventId>,
+    /// Batches from producers.
+    pub(super) appends: Vec<Placed>,
+    pub(super) authors: HashMap<BatchAt, Author>,
+    /// The replicas that a leader has asked to take into the ISR, once for each request that has had no effect.
+    pub(super) invited: Vec<&'a str>,
+    /// True if a reassignment began or ended with a single replica, which reports neither epochs nor high watermarks.
+    pub(super) was_alone: bool,
+    /// The replicas that a reassignment has added, and that were not in the ISR since.
+    pub(super) catching_up: SortedMap<&'a str, EventId>,
+    /// The replicas from before each reassignment, to which a cancellation may return.
+    pub(super) earlier_replicas: Vec<SortedSet<&'a str>>,
+    /// Number of checks of each invariant, in the order of `Invariant::ALL`.
+    examined: [u64; Invariant::ALL.len()],
+    /// The last loss that exceeded what Kafka tolerates, with the last leader epoch whose records it affects.
+    pub(super) permitted_loss: Option<(i32, Loss)>,
+    /// One exemption for each check that was left out.
+    pub(super) exempted: Vec<Exemption>,
+    /// A loss is exempted if so many replicas lost records.
+    pub(super) min_insync_replicas: u32,
+}
+
+impl<'a> Partition<'a> {
+    pub(crate) fn new(id: &'a TopicPartition, min_insync_replicas: u32) -> Self {
+        Partition {
+            id,
+            topic_id: "",
+            replicas: SortedMap::new(),
+            leaders: SortedMap::new(),
+            committed: Committed::default(),
+            compared_from: Offset(0),
+            reported: None,
+            isrs: SortedMap::new(),
+            granted: SortedMap::new(),
+            elections: SortedMap::new(),
+            takeovers: Vec::new(),
+            truncations: Vec::new(),
+            wiped: SortedSet::new(),
+            damaged: None,
+            appends: Vec::new(),
+            authors: HashMap::default(),
+            invited: Vec::new(),
+            was_alone: false,
+            catching_up: SortedMap::new(),
+            earlier_replicas: Vec::new(),
+            examined: [0; Invariant::ALL.len()],
+            permitted_loss: None,
+            exempted: Vec::new(),
+            min_insync_replicas,
+        }
+    }
+
+    pub(crate) fn is_metadata(&self) -> bool {
+        self.id.topic.as_str() == super::METADATA
+    }
+
+    /// Returns since when the partition has no leader.
+    pub fn leaderless(&self) -> Option<EventId> {
+        self.reported.as_ref().filter(|it| it.leader.is_none()).map(|it| it.event)
+    }
+
+    pub(crate) fn examined(&self, invariant: Invariant) -> u64 {
+        self.examined[invariant as usize]
+    }
+
+    /// True if the broker has had a replica.
+    pub(crate) fn has_replica(&self, node: &str) -> bool {
+        self.replicas.contains_key(node)
+    }
+
+    /// Counts the use of an exemption in place of a violation.
+    pub(super) fn exempt<T>(&mut self, exemption: Exemption) -> Option<T> {
+        self.exempted.push(exemption);
+        None
+    }
+
+    pub(super) fn examine(&mut self, invariant: Invariant) {
+        self.examined[invariant as usize] += 1;
+    }
+
+    /// Forgets everything if this is another topic of the same name.
+    pub(super) fn of_topic(&mut self, topic_id: &'a str) {
+        if self.topic_id != topic_id && !topic_id.is_empty() {
+            let examined = self.examined;
+            if !self.topic_id.is_empty() {
+                *self = Partition::new(self.id, self.min_insync_replicas);
+            }
+            self.topic_id = topic_id;
+            self.examined = examined;
+        }
+    }
+
+    pub(super) fn replica(&mut self, node: &'a NodeName) -> &mut Replica<'a> {
+        self.replicas.entry(node).or_default()
+    }
+
+    /// Returns the log ends of the other replicas at this moment.
+    pub(super) fn ends_without(
+        &self,
+        left_out: &[&str],
+    ) -> Vec<(&'a str, Offset, Option<EventId>)> {
+        let others = self.replicas.iter().filter(|(node, _)| !left_out.contains(node));
+        others.map(|(node, it)| (*node, it.log.end(), it.log.last().map(|it| it.event))).collect()
+    }
+
+    /// Forgets committed batches from `from` on, because later ones take their place. Replicas are compared with those
+    /// again.
+    pub(super) fn forget_committed(&mut self, from: Offset) {
+        self.committed.forget_from(from);
+        for replica in self.replicas.values_mut() {
+            replica.compared = replica.compared.min(from);
+        }
+    }
+
+    /// Returns the last append at `offset` before `before` whose batch is not in the leader's log at the end. The batch
+    /// that stays there is skipped, because an answer may come after others have taken the offset.
+    pub(super) fn lost_append(&self, offset: Offset, before: EventId) -> Option<&Placed> {
+        let leader = self.reported.as_ref().and_then(|reported| reported.leader);
+        let stays = leader.and_then(|leader| self.replicas.get(&**leader)?.log.at(offset));
+        self.appends_at(offset).rfind(|placed| {
+            placed.event < before && stays.is_none_or(|stays| stays.batch != placed.batch)
+        })
+    }
+
+    /// Returns the first append at the offset after `after`.
+    pub fn appended_after(&self, offset: Offset, after: EventId) -> Option<EventId> {
+        let later = self.appends_at(offset).find(|placed| placed.event > after);
+        later.map(|placed| placed.event)
+    }
+
+    fn appends_at(&self, offset: Offset) -> impl DoubleEndedIterator<Item = &Placed> {
+        self.appends.iter().filter(move |it| (it.batch.base..=it.batch.last).contains(&offset))
+    }
+}

@@ -1,0 +1,146 @@
+//! Shows each exemption on a hand-written history, beside a twin just outside of its scope.
+
+use retrial_model::Model;
+use retrial_plan::{Cause, Exemption};
+use retrial_script::history_of;
+
+use crate::{Invariants, Violation};
+
+/// Three replicas that agree on two committed records.
+const REPLICAS: &str =
+    "c makes b1,b2,b3; b1 leads 0@0; b2 follows b1 0; b3 follows b1 0; b1 writes 0..1 0;
+    b2 copies 0..1 0; b3 copies 0..1 0; b1 shows 2; b2 shows 2; b3 shows 2";
+/// A running member, and a record for it.
+const MEMBER: &str = "shop acks 0; shop ends; billing/1 boots";
+/// The end of a trial that stalls before the group has read that record.
+const STALL: &str = "wait 60000; still billing is behind; log 0";
+
+/// Each case is an exemption, a history that uses it, and a replacement after which an invariant is violated.
+const CASES: &str = "
+unclean-election: REPLICAS; b2 recovers 1; c elects b2 unclean; b2 leads 1@1 | b2 unclean => b2
+unclean-election: REPLICAS; b2 recovers 1; c elects b2 unclean; b2 leads 1@1; b2 writes 1 1 =5; b2 shows 2;
+    b1 cuts 2..1; c elects b1 | c elects b1 => c elects b1; b1 leads 2@1
+replicas-lost-data: REPLICAS; b1 loses-power; b2 loses-power; b2 boots; b2 recovers 1; c elects b2; b2 leads 1@1
+    | b1 loses-power => b1 crashes
+replicas-lost-data: c makes b1; b1 writes 0..1 0; shop acks 0..1; b1 loses-power; billing/1 starts 0 committed;
+    billing/1 polls 1; log 0..1 | b1 loses-power => b2 loses-power
+damaged-log: REPLICAS; b2 syncs 2; b2 damages 1; b2 crashes; b2 recovers 1 | b2 damages 1 => wait 1
+lying-disk: REPLICAS; b2 syncs 2; b2 lies; b2 loses-power; b2 recovers 1 | b2 lies => b3 lies
+stale-leader: c makes b1,b2,b3; c elects b2; b2 leads 1@0; b2 writes 0 1; b1 copies 0 1; b3 copies 0 1; b2 shows 1;
+    b3 follows b1 0; b3 cuts 1..0 | b3 follows b1 0 => b3 follows b2 1
+truncation-undone: REPLICAS; b1 writes 2..4 0; b2 copies 2..4 0; b2 cuts 5..2; b2 loses-power; b2 finds 0..1 0 + 4 0
+    | b2 cuts 5..2 => b2 cuts 5..3
+last-replica-wiped: REPLICAS; c shrinks b1; b1 crashes; b1 suffers wiped-disk; c elects nobody; trial checks
+    | b1 suffers => b2 suffers
+recent-append: REPLICAS; b1 writes 2 0; trial checks | trial checks => wait 5000; trial checks
+coordinator-state-lost: c makes O b1; b1 writes O 0 0; b1 generation 2 billing/1=orders-0; b1 loses-power;
+    b1 loads 1 billing/1 | b1 loses-power => b1 crashes
+metadata-lost: b1 leads M 1@0; b1 writes M 0 1; b2 copies M 0 1; b1 syncs M 1; b2 syncs M 1; b1 shows M 1;
+    b2 suffers wiped-disk; b2 leads M 2@0; REPLICAS; b2 leads 0@2 | b2 suffers wiped-disk; b2 leads M 2@0 => wait 1
+marker-missed: compacts-orders; c makes b1,b2; shop initialises till; shop opens; b1 takes 7@0 7@1:commit;
+    b2 copies 0 0; b1 shows 1; shop acks 0; shop ends commit; b1 compacts 2; log 0 end=2; b1 holds orders-0 0 7@0
+    | b2 copies 0 0 => b2 copies 0..1 0
+clock-skew: keeps-a-minute; shop acks 0; b1 suffers moved-clock; b1 expires 1
+    | b1 suffers moved-clock; b1 expires 1 => b1 expires 1; b1 suffers moved-clock
+producer-state-expired: shop initialises till; b1 takes 7@0/1 7@1:abort/2; wait 60000; b1 takes 7@2/1; log 0 2
+    | wait 60000 => wait 1000
+late-transaction-request: shop ends; till initialises till; till opens; b1 takes 7@0/1; till acks 0;
+    b1 decides till commit asked; b1 takes 7@1:commit/1; till ends abort; till ends; billing/1 ends; still nothing; log 0 end=2;
+    b1 holds orders-0 2 7@0 7@1:commit | takes 7@1:commit/1 => takes 7@1:commit/2
+deposed-leader: REPLICAS; c elects b2; b2 leads 1@2; billing/1 starts 1 seek; billing/1 errs OffsetOutOfRangeException;
+    billing/1 starts 0 reset-to-earliest | b2 leads 1@2 => b2 leads 1@2; b1 follows b2 1
+deposed-leader: is-a-share-group; b1 serves 0 committed; b2 serves 0 committed; b2 locks 0 billing/1 1;
+    billing/1 is-told 0 accepted; b1 locks 0 billing/2 1 | b1 locks => b1 serves 0 committed; b1 locks
+offsets-removed: b1 accepts billing/1 orders-0@1; b1 forgets orders-0; b2 loads 1 billing/1
+    | forgets orders-0 => forgets orders-1
+stale-commit: shop acks 0..1; shop ends; billing/1 boots; billing/1 joins 1 orders-0; b1 accepts billing/1 orders-0@1;
+    b1 accepts billing/1 orders-0@0; STALL 1 | b1 accepts billing/1 orders-0@0 => wait 1
+static-leader-missed-partitions: is-static; b1 generation 1 billing/1=; c makes b1; MEMBER; b1 admits m billing/1;
+    billing/1 joins 1; STALL | is-static => wait 1
+static-member-skipped-rejoin: is-static; MEMBER; b1 generation 1 billing/1=orders-0; b1 generation 2 billing/1=;
+    b1 admits m billing/1; billing/1 joins 2; STALL | is-static => is-static; is-eager
+assignment-lost: MEMBER; billing/1 joins 1; billing/1 suffers delay; b1 reconciles 2 billing/1=orders-0; STALL
+    | suffers delay => suffers delay; wait 10000
+pattern-matched-once: matches-once; billing/1 boots; billing/1 joins 1; c makes b1; shop acks 0; shop ends; STALL
+    | billing/1 joins 1; c makes b1 => c makes b1; billing/1 joins 1
+downgrade-interrupted: on-apache-kafka; MEMBER; billing/1 joins 1; b1 reconciles 1 billing/1= mixed;
+    b1 generation 1 billing/1=; b2 loads 1 billing/1; STALL | = mixed => =
+commit-of-deleted-topic: c makes b1; c deletes orders; c makes b1; shop acks 0..3; shop ends; billing/1 boots;
+    billing/1 joins 1 orders-0; billing/1 starts 2 committed; STALL..3 | starts 2 => starts 0
+no-leader: c makes O b1,b2; MEMBER; c elects O nobody; STALL | c elects O nobody => wait 1
+open-transaction: reads-committed; MEMBER; b1 takes 7@0; shop-is-a-program; billing/1 joins 1 orders-0; STALL 1;
+    b1 holds orders-0 0 7@0 | b1 holds orders-0 0 7@0 => wait 1
+session-not-expired: has-sessions; MEMBER; billing/1 joins 1; wait 60000; billing/2 crashes; still billing is behind; log 0
+    | billing/2 crashes => billing/2 crashes; wait 45000
+application-failed: MEMBER; billing/1 joins 1 orders-0; billing/1 starts 0 committed; billing/1 polls 0;
+    billing/1 fails-on 0; STALL | billing/1 fails-on 0 => wait 1
+application-failed: shop sends shop#0; shop is-refused shop#0; still shop is behind | shop is-refused shop#0 => wait 1
+rebalance-loop: MEMBER; billing/1 joins 1; billing/1 joins 2; billing/1 joins 3; billing/1 joins 4; billing/1 joins 5;
+    billing/1 joins 6; billing/1 joins 7; billing/1 joins 8; billing/1 joins 9; billing/1 joins 10; STALL | joins 10 => joins 9
+real-client: is-a-program; MEMBER; STALL | is-a-program => shop-is-a-program
+real-client: is-a-program; MEMBER; c makes b1,b2; b1 shows 1; billing/1 polls 0; STALL | billing/1 polls 0 => billing/1 polls 1
+sequence-reused: shop-is-a-program; b1 takes 7@0; shop sends shop#1; b1 recognises 0; shop hears-of 0=shop#1; shop ends;
+    billing/1 ends; still nothing; log 0=shop#0 | shop-is-a-program => is-a-program
+not-observable: on-apache-kafka; REPLICAS; b1 shows 1 | b1 shows 1 => b2 leads 0@2
+historical-behaviour: with-truncation; REPLICAS; b2 cuts 2..1 | with-truncation => with-commit-fencing
+historical-behaviour: with-commit-fencing; b1 generation 1 billing/1=orders-0; b1 accepts billing/2 orders-0@1; still nothing
+    | with-commit-fencing => with-truncation
+";
+
+fn lines(history: &str) -> String {
+    let parts = [("REPLICAS", REPLICAS), ("MEMBER", MEMBER), ("STALL", STALL), (";", "\n")];
+    parts.into_iter().fold(history.to_owned(), |text, (name, part)| text.replace(name, part))
+}
+
+/// Returns the first violation without an exemption, and the exemptions that were used.
+fn check(history: &str) -> (Option<String>, Vec<String>) {
+    let history = history_of(&lines(history));
+    let model = Model::of(&history);
+    let invariants = Invariants::of(&history);
+    let report = invariants.protocol(&model);
+    let violation = invariants.broken().map(|it| it.what).or(report.violation.map(|it| it.what));
+    let violation = violation.map(|what| what.to_string()).or_else(|| invariants.hangs(&model));
+    (violation, report.exempted.keys().map(Exemption::to_string).collect())
+}
+
+#[test]
+fn an_exemption_applies_within_its_scope_and_not_outside() {
+    let mut wrong = Vec::new();
+    for case in CASES.trim().replace("\n    ", " ").lines() {
+        let (name, rest) = case.split_once(": ").unwrap();
+        let (history, twin) = rest.split_once(" | ").unwrap();
+        let (old, new) = twin.split_once(" => ").unwrap();
+        assert!(history.contains(old), "{case}");
+        let (violation, used) = check(history);
+        if violation.is_some() || !used.iter().any(|it| it == name) {
+            wrong.push(format!("{case}: {violation:?}, {used:?}"));
+        }
+        if check(&history.replace(old, new)).0.is_none() {
+            wrong.push(format!("{case}: the twin has no violation"));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn every_exemption_of_the_invariants_has_a_case() {
+    let own = Exemption::ALL.iter().skip_while(|it| **it != Exemption::UncleanElection);
+    for exemption in own.filter(|it| **it != Exemption::UpgradeDuringRebalance) {
+        assert!(CASES.contains(&format!("\n{exemption}: ")), "{exemption}");
+    }
+}
+
+#[test]
+fn an_upgrade_is_covered_only_if_the_group_was_rebalancing() {
+    let covers = |history: &str| {
+        let history = history_of(&lines(history));
+        let last = history.events.last().unwrap().id;
+        let violation = Violation::new("two-owners", "", Cause::NotRevoked).because(last, "");
+        let exemption = Exemption::UpgradeDuringRebalance;
+        Invariants::of(&history).covers(&Model::of(&history), exemption, "billing", &violation)
+    };
+    let upgrade = "b1 reconciles 2 billing/2=orders-0 mixed; b1 generation 2 billing/2=orders-0";
+    assert!(covers(&format!("b1 rebalances; {upgrade}; billing/2 joins 2 orders-0")));
+    assert!(!covers(&format!("{upgrade}; billing/2 joins 2 orders-0")));
+    assert!(!covers(&format!("b1 rebalances; {upgrade}; b1 rebalances; billing/2 joins 3")));
+}

@@ -1,0 +1,147 @@
+//! Defines a violation and its evidence.
+
+use std::sync::Arc;
+
+use retrial_history::EventId;
+use retrial_plan::{Cause, RecordAt};
+use retrial_types::{Offset, SortedMap, TopicPartition};
+
+/// One violation of a guarantee or an invariant.
+#[derive(Clone, PartialEq, Debug)]
+#[allow(missing_docs)]
+pub struct Violation {
+    /// Jepsen's name for it: `lost-write`, `duplicate`, `poll-skip`, ...
+    pub anomaly: Arc<str>,
+    /// A sentence: `shop#11 was acked at orders-0@11 and is not in the log`.
+    pub what: Arc<str>,
+    pub records: Vec<RecordAt>,
+    pub cause: Cause,
+    /// The shortest chain of events that shows it, oldest first.
+    pub why: Vec<Evidence>,
+}
+
+/// A link of the chain: an event and its meaning here.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[allow(missing_docs)]
+pub struct Evidence {
+    pub event: EventId,
+    pub says: Arc<str>,
+}
+
+/// A cause, and the events that show it.
+#[derive(Clone, PartialEq, Debug)]
+#[allow(missing_docs)]
+pub struct Reason {
+    pub cause: Cause,
+    /// In the order of events.
+    pub why: Vec<Evidence>,
+}
+
+impl Violation {
+    /// Returns a violation without records.
+    pub fn new(anomaly: &str, what: impl Into<Arc<str>>, reason: impl Into<Reason>) -> Self {
+        let Reason { cause, why } = reason.into();
+        Violation { anomaly: anomaly.into(), what: what.into(), records: Vec::new(), cause, why }
+    }
+
+    /// Adds records that it concerns.
+    pub fn of(mut self, records: impl IntoIterator<Item = RecordAt>) -> Self {
+        self.records.extend(records);
+        self
+    }
+
+    /// Adds a link to the chain, which is in the order of events.
+    pub fn because(self, event: EventId, says: impl Into<Arc<str>>) -> Self {
+        self.with([Evidence::new(event, says)])
+    }
+
+    /// Adds several links to the chain.
+    pub fn with(mut self, why: impl IntoIterator<Item = Evidence>) -> Self {
+        self.why.extend(why);
+        self.why.sort_by_key(|evidence| evidence.event);
+        self
+    }
+}
+
+impl Evidence {
+    /// Returns the link for this event.
+    pub fn new(event: EventId, says: impl Into<Arc<str>>) -> Self {
+        Evidence { event, says: says.into() }
+    }
+}
+
+impl Reason {
+    /// Sorts the evidence, and keeps one link for each event.
+    pub fn new(cause: Cause, why: impl IntoIterator<Item = Evidence>) -> Self {
+        let mut why: Vec<Evidence> = why.into_iter().collect();
+        why.sort_by_key(|evidence| evidence.event);
+        why.dedup_by_key(|evidence| evidence.event);
+        Reason { cause, why }
+    }
+}
+
+/// A cause that needs no evidence of its own.
+impl From<Cause> for Reason {
+    fn from(cause: Cause) -> Self {
+        Reason { cause, why: Vec::new() }
+    }
+}
+
+/// Returns a record's place, which sentences show as `orders-0@2`.
+pub fn at(partition: &TopicPartition, offset: Offset) -> RecordAt {
+    RecordAt { partition: partition.clone(), offset }
+}
+
+/// Violations grouped by a common key. The first of a group gives its chain of events; the others add their records.
+pub struct Breaches<K>(SortedMap<K, (Violation, u64)>);
+
+impl<K: Ord> Breaches<K> {
+    /// Returns an empty collection.
+    #[expect(clippy::new_without_default)]
+    pub fn new() -> Self {
+        Breaches(SortedMap::new())
+    }
+
+    /// Adds a record to the violation of this key, which `make` returns if it is the first.
+    pub fn add(
+        &mut self,
+        key: K,
+        record: impl Into<Option<RecordAt>>,
+        make: impl FnOnce() -> Violation,
+    ) {
+        if let Some((violation, more)) = self.0.get_mut(&key) {
+            violation.records.extend(record.into());
+            *more += 1;
+        } else {
+            self.0.insert(key, (make(), 0));
+        }
+    }
+
+    /// Returns one violation for each key, in their order.
+    pub fn into_violations(self) -> Vec<Violation> {
+        let mut violations = Vec::new();
+        for (mut violation, more) in self.0.into_values() {
+            if more > 0 {
+                violation.what = format!("{}, and {more} more like it", violation.what).into();
+            }
+            violations.push(violation);
+        }
+        violations
+    }
+}
+
+/// Writes offsets as ranges: `2..4`, `0, 2..3`.
+pub fn ranges(offsets: impl IntoIterator<Item = i64>) -> String {
+    let mut ranges: Vec<(i64, i64)> = Vec::new();
+    for offset in offsets {
+        match ranges.last_mut() {
+            Some((_, last)) if *last + 1 == offset => *last = offset,
+            _ => ranges.push((offset, offset)),
+        }
+    }
+    let texts = ranges.into_iter().map(|(first, last)| match first == last {
+        true => first.to_string(),
+        false => format!("{first}..{last}"),
+    });
+    texts.collect::<Vec<_>>().join(", ")
+}
