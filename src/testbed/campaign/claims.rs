@@ -1,7 +1,8 @@
 //! Derives claims from drawn settings: the guarantees that must hold on every seed.
 
 use retrial_plan::{
-    EffectKind, Expectation, ExpectedVerdict, Guarantee, LoopStep, Plan, ProducerPlan, Tolerance,
+    EffectKind, Exemption, Expectation, ExpectedVerdict, Guarantee, LoopStep, Plan, ProducerPlan,
+    Tolerance,
 };
 
 /// Returns the expectation that the guarantee holds on every seed.
@@ -101,4 +102,17 @@ pub(super) fn claims(plan: &Plan, doomed: &[&str]) -> Vec<Expectation> {
 pub(super) fn keep_claims(plan: &mut Plan, is_kept: impl Fn(Guarantee) -> bool) {
     plan.expectations
         .retain(|it| matches!(it, Expectation::Guarantee { guarantee, .. } if is_kept(*guarantee)));
+}
+
+/// Lets the claims of these guarantees except violations that Kafka is known for.
+pub(super) fn except(claims: &mut [Expectation], guarantees: &[Guarantee], known: &[Exemption]) {
+    for claim in claims {
+        if let Expectation::Guarantee { guarantee, except, .. } = claim
+            && guarantees.contains(guarantee)
+        {
+            except.extend(known);
+            except.sort_unstable();
+            except.dedup();
+        }
+    }
 }

@@ -5,7 +5,8 @@
 use proptest::{collection::vec, prelude::*, sample::select};
 use retrial_checker::CoverageGoal::*;
 use retrial_plan::{
-    Action, Guarantee, NodeRef, Plan, ProducerApp, ProducerPlan, Span, Step, TextTemplate,
+    Action, Exemption, Guarantee, NodeRef, Plan, ProducerApp, ProducerPlan, Span, Step,
+    TextTemplate,
 };
 
 use super::actors::{config, first_partition, topic_name, up_to};
@@ -14,7 +15,7 @@ use super::steps::{Drawn, link, node, span, step};
 use super::swarm::varied;
 use super::{
     blank::set,
-    claims::{holds, keep_claims},
+    claims::{except, holds, keep_claims},
     draw::Campaign,
     faults::crash,
     replication, upkeep,
@@ -183,7 +184,11 @@ fn unclean() -> impl Strategy<Value = Plan> {
         keep_claims(&mut plan, |guarantee| kept.contains(&guarantee));
         // The crash and a loss of power together may lose commits all the same.
         if plan.steps.iter().any(|step| matches!(step.action, Action::PowerLoss { .. })) {
-            keep_claims(&mut plan, |guarantee| guarantee != Guarantee::LagDrains);
+            except(
+                &mut plan.expectations,
+                &[Guarantee::LagDrains],
+                &[Exemption::CoordinatorStateLost],
+            );
         }
         plan
     })

@@ -7,13 +7,14 @@
 use proptest::{collection::vec, prelude::*, sample::select};
 use retrial_checker::CoverageGoal::*;
 use retrial_plan::{
-    Action, App, ClientLibrary, ConfigMap, Controllers, Expectation, GroupPlan, Guarantee, Links,
-    LoopStep, MemberPlan, NodeRef, OnError, Plan, ProducerPlan, Span, Start, TextTemplate,
+    Action, App, ClientLibrary, ConfigMap, Controllers, Exemption, Expectation, GroupPlan,
+    Guarantee, Links, LoopStep, MemberPlan, NodeRef, OnError, Plan, ProducerPlan, Span, Start,
+    TextTemplate,
 };
 
 use super::actors::{config, named_producers, topic_name, up_to, writer};
 use super::blank::{blank, cluster, topic};
-use super::claims::{claims, holds};
+use super::claims::{claims, except, holds};
 use super::faults::{on_links, pause};
 use super::steps::{Drawn, link, node, span, step, steps};
 use super::swarm::varied;
@@ -362,21 +363,19 @@ fn promises(plan: &Plan, flavour: Flavour, has_twin: bool) -> Vec<Expectation> {
     {
         promises.retain(|promise| *promise != holds(Guarantee::LagDrains, GROUP));
     }
-    // A static member that restarts in the middle of a cooperative rebalance leaves partitions without an owner, as in Kafka.
+    // Twins get the same partitions in the same generation.
+    promises.retain(|promise| !has_twin || *promise != holds(Guarantee::OneOwner, GROUP));
     let mut protocols = flavour.deployed.into_iter().chain([flavour.protocol]);
     let is_cooperative = protocols.any(|it| it == Protocol::Classic("cooperative-sticky"));
     if flavour.is_static && is_cooperative {
         use Guarantee::{EffectAtLeastOnce, LagDrains, ProcessedAtLeastOnce};
-        let lost = [ProcessedAtLeastOnce, EffectAtLeastOnce, LagDrains].map(|it| holds(it, GROUP));
-        promises.retain(|promise| !lost.contains(promise));
+        let known = [Exemption::StaticMemberSkippedRejoin];
+        except(&mut promises, &[ProcessedAtLeastOnce, EffectAtLeastOnce, LagDrains], &known);
     }
-    // A rebalance that begins again empties the assignments, and an upgrade then gives away what cooperative members still have.
     if flavour.deployed.is_some() && is_cooperative {
-        let lost = [Guarantee::OneOwner, Guarantee::LosersCannotCommit].map(|it| holds(it, GROUP));
-        promises.retain(|promise| !lost.contains(promise));
+        let guarantees = [Guarantee::OneOwner, Guarantee::LosersCannotCommit];
+        except(&mut promises, &guarantees, &[Exemption::UpgradeDuringRebalance]);
     }
-    // Twins get the same partitions in the same generation.
-    promises.retain(|promise| !has_twin || *promise != holds(Guarantee::OneOwner, GROUP));
     promises
 }
 

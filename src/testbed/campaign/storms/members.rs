@@ -2,14 +2,14 @@
 
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_plan::{
-    Action, ClientLibrary, Controllers, EffectKind, End, EventName, Expectation, Guarantee,
-    LoopStep, MemberPlan, OnError, Plan, SeekTo, Span, Start, TextTemplate,
+    Action, ClientLibrary, Controllers, EffectKind, End, EventName, Exemption, Expectation,
+    Guarantee, LoopStep, MemberPlan, OnError, Plan, SeekTo, Span, Start, TextTemplate,
 };
 
 use super::parts::{LOAD_MS, add_step, storm};
 use super::transactions::{OF_TRANSACTIONS, add_transactional};
 use crate::actors::{config, first_partition, topic_name, up_to};
-use crate::claims::{holds, keep_claims};
+use crate::claims::{except, holds, keep_claims};
 use crate::groups;
 use crate::gusts::{Gust, Storm, one_of};
 use crate::nemeses::named;
@@ -115,9 +115,7 @@ fn shake_group(plan: &mut Plan, gusts: &[Gust], rng: &mut TestRng) {
     plan.cluster.controllers = Controllers::Apart(1);
     of_members(plan, gusts).add_to(plan, rng);
     plan.producers[0].records = 140;
-    // The coordinator accepts a delayed OffsetCommit after a newer one, so lag may stay. `protocol-kept` still fails if the group
-    // assigns a partition to no member.
-    keep_claims(plan, |guarantee| guarantee != Guarantee::LagDrains);
+    except(&mut plan.expectations, &[Guarantee::LagDrains], &[Exemption::StaleCommit]);
     // The operator may fail to create a second topic in the storm, and its producer then has nothing to be judged by.
     if let Some((second, _)) = plan.producers.get_index(1) {
         let claim = holds(Guarantee::AckedRecordsSurvive, second);
@@ -161,6 +159,8 @@ pub(super) fn queue(plan: &mut Plan, rng: &mut TestRng) {
     }
     let timeout = one_of(&["300", "5000"], rng);
     plan.cluster.config.extend(config(&[("share.coordinator.write.timeout.ms", timeout)]));
+    plan.expectations.push(holds(Guarantee::AcknowledgedIsFinal, &plan.groups.keys()[0]));
+    except(&mut plan.expectations, &[Guarantee::AcknowledgedIsFinal], &[Exemption::DeposedLeader]);
     let events = [EventName::Acquired, EventName::Settled, EventName::Settled];
     let mut gusts = vec![Gust::ClientPause, Gust::ClientCrash, Gust::Starved];
     if plan.groups[0].app.on_error == OnError::Release {
