@@ -1,39 +1,60 @@
-//! Names the faults under which a guarantee held, because a verdict alone says less than it seems to.
+//! Counts the faults under which a guarantee held, because a verdict alone says less than it seems to.
 //!
 //! The faults are read from the history, not from the plan, because a step may find its machine already down.
 
 use std::fmt;
 
-use retrial_history::FaultKind;
+use retrial_history::{EventId, FaultKind};
 use retrial_model::Model;
-use retrial_types::SortedSet;
+use retrial_types::SortedMap;
 
-/// The kinds of fault that occurred in a run.
+/// The faults that a guarantee survived.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct FaultModel(SortedSet<FaultKind>);
+pub struct FaultModel {
+    /// The number of each kind; 0 for one that lasted for the whole trial.
+    survived: SortedMap<FaultKind, u64>,
+    /// The number of faults that came after all work was done, and so tested nothing.
+    pub too_late: u64,
+}
 
 impl FaultModel {
-    pub fn of(model: &Model<'_>) -> Self {
-        let mut kinds: SortedSet<FaultKind> =
-            model.injected.iter().map(|(_, kind)| *kind).collect();
-        if model.history.setup.loses_packets {
-            kinds.insert(FaultKind::LosePackets);
+    /// Counts the faults up to the last event of the work; all of them without one.
+    pub(crate) fn of(model: &Model<'_>, last_work: Option<EventId>) -> Self {
+        let mut faults = FaultModel::default();
+        for (event, kind) in &model.injected {
+            match last_work.is_none_or(|last| *event <= last) {
+                true => *faults.survived.entry(*kind).or_default() += 1,
+                false => faults.too_late += 1,
+            }
         }
-        FaultModel(kinds)
+        if model.history.setup.loses_packets {
+            faults.survived.insert(FaultKind::LosePackets, 0);
+        }
+        faults
     }
 
+    /// Returns the kinds of fault that were survived.
     pub fn kinds(&self) -> impl Iterator<Item = FaultKind> + '_ {
-        self.0.iter().copied()
+        self.survived.keys().copied()
     }
 }
 
 impl fmt::Display for FaultModel {
-    /// Writes `without faults` or `under severed links, broker crashes`.
+    /// Writes `without faults`, or `under 2 severed links, 1 broker crash; 1 fault came after the work`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.0.is_empty() {
-            return f.write_str("without faults");
+        let kinds = self.survived.iter().map(|(kind, count)| match count {
+            0 => kind.to_string(),
+            1 => format!("1 {}", kind.singular()),
+            _ => format!("{count} {kind}"),
+        });
+        match self.survived.is_empty() {
+            true => f.write_str("without faults")?,
+            false => write!(f, "under {}", kinds.collect::<Vec<_>>().join(", "))?,
         }
-        let kinds: Vec<String> = self.kinds().map(|kind| kind.to_string()).collect();
-        write!(f, "under {}", kinds.join(", "))
+        match self.too_late {
+            0 => Ok(()),
+            1 => f.write_str("; 1 fault came after the work"),
+            late => write!(f, "; {late} faults came after the work"),
+        }
     }
 }

@@ -1,309 +1,136 @@
-//! Judges a plan's expectations by a history.
+//! Turns the check of a guarantee into a verdict: the guarantee decides, and diagnosis then describes.
 
-use retrial_history::{History, TrialEvent};
-use retrial_invariants::{Broken, Invariants};
-use retrial_plan::{
-    Cause, Comparison, Expectation, ExpectedVerdict, Guarantee, Plan, RecordAt, Subject,
-};
-use retrial_types::SortedSet;
+use retrial_diagnosis::{explain, with_root_cause};
+use retrial_guarantees::{Status, Unknown};
+use retrial_history::{FaultKind, History};
+use retrial_invariants::{Invariant, Invariants, METADATA, Violation, above_high_watermark};
+use retrial_model::Model;
+use retrial_plan::{Exemption, Guarantee};
+use retrial_types::SortedMap;
 
-use super::replication;
-use super::verdict::{Verdict, Violation, ranges};
-use super::{
-    agreement, causes::or_earlier_loss, commits, delivery::Ledger, effects, facts, index::Index,
-    liveness, order, owners, polls, positions, rebalances, survival, transactions, writes,
-};
+use crate::faults::FaultModel;
+use crate::verdict::{HIDDEN_BY_KILL, Verdict, subject_matter, unknown};
 
-/// The result of one expectation.
-#[derive(Clone, PartialEq, Debug)]
-pub struct Judgement {
-    /// Index in the plan's expectations.
-    pub expectation: usize,
-    /// True if the verdict, the records, the count and the cause are as expected. Unknown is never met.
-    pub met: bool,
-    /// Set if the expectation is about a guarantee.
-    pub verdict: Option<Verdict>,
-    /// The result in one line of the report: `violated: orders-0@2, @3, @4`, `10`.
-    pub actual: String,
+/// The name in `of` of a guarantee about the whole cluster.
+pub(crate) const CLUSTER: &str = "cluster";
+
+/// A finished history, ready to be judged.
+pub struct Judge<'a> {
+    pub(crate) model: Model<'a>,
+    pub(crate) invariants: Invariants<'a>,
 }
 
-/// Returns one judgement for each expectation of the plan.
-pub fn judge(plan: &Plan, history: &History) -> Vec<Judgement> {
-    judge_all(plan, history).judgements
+/// A check whose anomalies are described.
+struct Described<'a> {
+    status: Status<'a>,
+    checked: u64,
+    excluded: SortedMap<Exemption, u64>,
+    violations: Vec<Violation>,
 }
 
-/// Everything that a trial is judged by.
-#[derive(Default)]
-pub struct Judged {
-    /// One per expectation of the plan.
-    pub judgements: Vec<Judgement>,
-    /// The first invariant that broke without an excuse.
-    pub broken: Option<Broken>,
-    /// The condition that never came, if the trial stood still for no reason.
-    pub hangs: Option<String>,
-}
-
-/// Judges the plan's expectations, the invariants, and whether the trial hung.
-pub fn judge_all(plan: &Plan, history: &History) -> Judged {
-    if plan.expectations.is_empty() && !has_stood_still(history) {
-        let broken = Invariants::of(history).broken();
-        return Judged { broken, ..Judged::default() };
+impl<'a> Judge<'a> {
+    /// Folds the history.
+    pub fn of(history: &'a History) -> Self {
+        Judge { model: Model::of(history), invariants: Invariants::of(history) }
     }
-    let index = Index::of(history);
-    Judged {
-        judgements: expectations(plan, history, &index),
-        broken: index.invariants.broken(),
-        hangs: index.invariants.hangs(&index),
-    }
-}
 
-fn has_stood_still(history: &History) -> bool {
-    let mut events = history.events.iter();
-    events.any(|event| matches!(event.kind.trial(), Some(TrialEvent::StoodStill { .. })))
-}
-
-/// The verdict of a guarantee on a group, topic or producer, without an expectation.
-#[derive(Clone, PartialEq, Debug)]
-#[allow(missing_docs)]
-pub struct Finding {
-    pub guarantee: Guarantee,
-    pub of: String,
-    pub verdict: Verdict,
-    /// As in [`Judgement::actual`].
-    pub actual: String,
-}
-
-/// Returns the verdict of every guarantee on the plan's groups, readers, topics, producers and cluster, except where
-/// there was nothing to judge.
-pub fn survey(plan: &Plan, history: &History) -> Vec<Finding> {
-    let index = Index::of(history);
-    let mut findings = Vec::new();
-    for guarantee in Guarantee::ALL.iter().copied() {
-        // Each of these only combines two others.
-        if matches!(guarantee, Guarantee::ProcessedExactlyOnce | Guarantee::EffectExactlyOnce) {
-            continue;
-        }
-        for of in subjects_of(plan, guarantee) {
-            let verdict = check(&index, guarantee, &of);
-            if !matches!(verdict, Verdict::Unknown { is_open: false, .. }) {
-                let actual = describe(&verdict);
-                findings.push(Finding { guarantee, of, verdict, actual });
-            }
-        }
-    }
-    findings
-}
-
-/// Returns the names of all that the guarantee can be about in this plan.
-fn subjects_of(plan: &Plan, guarantee: Guarantee) -> Vec<String> {
-    match guarantee.subjects()[0] {
-        Subject::Group if guarantee.subjects().contains(&Subject::Reader) => {
-            // A reader that uses the offsets of a group does a part of the group's work.
-            let readers = plan.readers.iter().filter(|(_, reader)| {
-                reader.group_id.as_ref().is_none_or(|group| !plan.groups.contains_key(group))
-            });
-            plan.groups.keys().chain(readers.map(|(name, _)| name)).cloned().collect()
-        }
-        Subject::Group => plan.groups.keys().cloned().collect(),
-        Subject::Topic => plan.topics.keys().cloned().collect(),
-        Subject::Producer => plan.producers.keys().cloned().collect(),
-        _ => vec!["cluster".to_owned()],
-    }
-}
-
-fn expectations(plan: &Plan, history: &History, index: &Index<'_>) -> Vec<Judgement> {
-    let all = plan.expectations.iter().enumerate();
-    let judgements = all.map(|(number, expectation)| match expectation {
-        Expectation::Guarantee {
-            guarantee, of, verdict, records, count, causes, except, ..
-        } => {
-            let seen = check(index, *guarantee, of);
-            let met = match (&seen, verdict) {
-                (Verdict::Holds { .. }, ExpectedVerdict::Holds) => true,
-                (Verdict::Violated { violations }, ExpectedVerdict::Holds) => {
-                    violations.iter().all(|violation| {
-                        except.iter().any(|it| index.invariants.covers(index, *it, of, violation))
-                    })
-                }
-                (Verdict::Violated { violations }, ExpectedVerdict::Violated) => {
-                    concerns(violations, records.as_deref())
-                        && count.as_ref().is_none_or(|count| compare(count, concerned(violations)))
-                        && has_causes(violations, causes)
-                }
-                _ => false,
-            };
-            let actual = describe(&seen);
-            Judgement { expectation: number, met, verdict: Some(seen), actual }
-        }
-        Expectation::Fact { fact, of, name, is, after, wait, .. } => {
-            let upto = after.as_deref().map(|step| facts::moment(plan, history, step, *wait));
-            let seen = match upto {
-                Some(None) => Err("the step did not fire".to_owned()),
-                upto => facts::measure(index, *fact, of, name.as_deref(), upto.flatten()),
-            };
-            let met = seen.as_ref().is_ok_and(|seen| compare(is, *seen));
-            let actual = seen.map_or_else(|unknown| unknown, |seen| seen.to_string());
-            Judgement { expectation: number, met, verdict: None, actual }
-        }
-    });
-    judgements.collect()
-}
-
-/// Judges one guarantee of one group, topic, partition or producer.
-pub fn check(index: &Index<'_>, guarantee: Guarantee, of: &str) -> Verdict {
-    match (judge_rest(index, guarantee, of), index.leaderless(of)) {
-        (Verdict::Holds { .. } | Verdict::Unknown { .. }, Some(partition))
-            if !matches!(guarantee, Guarantee::WritesAccepted | Guarantee::ProtocolKept) =>
+    /// Judges one guarantee of one group, reader, topic, partition or producer.
+    pub fn check(&self, guarantee: Guarantee, of: &str) -> Verdict {
+        let Judge { model, invariants } = self;
+        let mut described = match retrial_guarantees::check(model, guarantee, of) {
+            Some(check) => Described {
+                status: check.status(),
+                checked: check.checked,
+                violations: explain(model, invariants, of, check.anomalies()),
+                excluded: check.excluded,
+            },
+            None => self.view_of_invariants(guarantee, of),
+        };
+        if guarantee == Guarantee::CommittedReadsStable
+            && let Some(early) = above_high_watermark(model, of)
         {
-            let why = "no replica may lead it without an unclean election";
-            Verdict::unknown(format!("{partition} could not be read at the end: {why}"))
+            described.status = Status::Violated;
+            described.violations.push(with_root_cause(model, invariants, of, early));
         }
-        (Verdict::Violated { violations }, _) if guarantee != Guarantee::ProtocolKept => {
-            let violations = violations.into_iter().map(|it| or_earlier_loss(index, it));
-            let violations = violations.map(|it| or_protocol_violation(index, of, it)).collect();
-            Verdict::Violated { violations }
-        }
-        (verdict, _) => verdict,
-    }
-}
-
-/// Gives a violation the protocol violation that came before it as its cause.
-fn or_protocol_violation(index: &Index<'_>, of: &str, violation: Violation) -> Violation {
-    let Some(root) = index.invariants.root_of(index, of, &violation) else { return violation };
-    let mut more = root.why.clone();
-    more.retain(|evidence| violation.why.iter().all(|known| known.event != evidence.event));
-    Violation { cause: root.cause, ..violation }.with(more)
-}
-
-/// True if the guarantee asks on which records a program has worked.
-fn is_about_work(guarantee: Guarantee) -> bool {
-    use Guarantee::*;
-    matches!(guarantee, ProcessedAtMostOnce | ProcessedAtLeastOnce | ProcessedExactlyOnce)
-        || matches!(guarantee, EffectAtMostOnce | EffectAtLeastOnce | EffectExactlyOnce)
-        || guarantee == NoCommitPassesUnprocessed
-}
-
-/// Judges one guarantee by the partitions that could be read at the end.
-fn judge_rest(index: &Index<'_>, guarantee: Guarantee, of: &str) -> Verdict {
-    // These need the logs at the end of the trial.
-    let at_end = |judge: fn(&Index<'_>, &str) -> Verdict| match index.no_end() {
-        Some(reason) => Verdict::unknown(reason),
-        None => judge(index, of),
-    };
-    if let Some(hidden) = index.hidden_work(of).filter(|_| is_about_work(guarantee)) {
-        return Verdict::unknown(hidden);
-    }
-    if let Some(verdict) = super::shares::judge(index, guarantee, of) {
-        return verdict;
-    }
-    match guarantee {
-        Guarantee::ProcessedAtMostOnce => Ledger::processed(index, of).at_most_once(),
-        Guarantee::ProcessedAtLeastOnce => at_end(|i, of| Ledger::processed(i, of).at_least_once()),
-        Guarantee::ProcessedExactlyOnce => {
-            let at_least_once = judge_rest(index, Guarantee::ProcessedAtLeastOnce, of);
-            at_least_once.and(judge_rest(index, Guarantee::ProcessedAtMostOnce, of))
-        }
-        Guarantee::EffectAtMostOnce => effects::at_most_once(index, of),
-        Guarantee::EffectAtLeastOnce => at_end(effects::at_least_once),
-        Guarantee::EffectExactlyOnce => {
-            let at_least_once = judge_rest(index, Guarantee::EffectAtLeastOnce, of);
-            at_least_once.and(judge_rest(index, Guarantee::EffectAtMostOnce, of))
-        }
-        Guarantee::PartitionOrder => at_end(order::per_partition),
-        Guarantee::KeyOrder => at_end(order::per_key),
-        Guarantee::TopicOrder => order::per_topic(index, of),
-        Guarantee::NoDuplicateAppend => at_end(survival::no_duplicate_append),
-        Guarantee::AckedRecordsSurvive => at_end(survival::acked_records),
-        Guarantee::NoCommitPassesUnprocessed => at_end(commits::none_passes_unprocessed),
-        Guarantee::PositionsFollowCommits => positions::follow_commits(index, of),
-        Guarantee::OffsetsAgree => agreement::offsets_agree(index, of),
-        Guarantee::MonotonePolls => polls::rise(index, of),
-        Guarantee::OneOwner => owners::one_per_generation(index, of),
-        Guarantee::LosersCannotCommit => rebalances::losers_cannot_commit(index, of),
-        Guarantee::OnlyMovedPartitionsStop => rebalances::only_moved_partitions_stop(index, of),
-        Guarantee::StaticMembersKeepPartitions => {
-            rebalances::static_members_keep_partitions(index, of)
-        }
-        Guarantee::NoSkip => at_end(polls::none_skipped),
-        Guarantee::LagDrains => at_end(liveness::lag_drains),
-        Guarantee::GroupSettles => liveness::group_settles(index, of),
-        Guarantee::ReplicasAgree => replication::replicas_agree(index, of),
-        Guarantee::CommittedReadsStable => at_end(replication::committed_reads_stable),
-        Guarantee::WritesAccepted => writes::accepted(index, of),
-        Guarantee::QuorumAgrees => replication::quorum_agrees(index),
-        Guarantee::ClusterHeals => at_end(replication::heals),
-        Guarantee::TransactionsAtomic => at_end(transactions::whole_or_not_at_all),
-        Guarantee::ReadCommitted => at_end(transactions::only_committed),
-        Guarantee::TransactionsInOrder => at_end(transactions::one_after_the_other),
-        Guarantee::NoHangingTransaction => at_end(transactions::none_left_open),
-        Guarantee::LastStableOffsetAdvances => at_end(transactions::last_stable_offset_advances),
-        Guarantee::NoReadCycle => transactions::no_read_cycle(index),
-        Guarantee::NoWriteCycle => at_end(|index, _| transactions::no_write_cycle(index)),
-        Guarantee::ProtocolKept => replication::protocol_kept(index),
-        Guarantee::OneHolder | Guarantee::AcknowledgedIsFinal | Guarantee::ProcessedInOrder => {
-            unreachable!("`shares` has judged it")
+        let Described { status, checked, excluded, violations } = described;
+        assert_eq!(status == Status::Violated, !violations.is_empty(), "each anomaly is described");
+        match status {
+            Status::Violated => Verdict::Violated { violations },
+            Status::Unknown(why) => unknown(guarantee, of, why, &excluded),
+            Status::Holds => Verdict::Holds {
+                examined: checked,
+                unit: subject_matter(guarantee).0,
+                under: FaultModel::of(model, retrial_guarantees::last_work(model, guarantee, of)),
+                excluded,
+                caveat: (guarantee.is_about_work() && self.may_have_lost_lines(of))
+                    .then_some(HIDDEN_BY_KILL),
+            },
         }
     }
-}
 
-fn all_records(violations: &[Violation]) -> SortedSet<&RecordAt> {
-    violations.iter().flat_map(|violation| &violation.records).collect()
-}
-
-/// True if the violations concern exactly the wanted records, or if none are given.
-fn concerns(violations: &[Violation], wanted: Option<&[RecordAt]>) -> bool {
-    wanted.is_none_or(|wanted| all_records(violations) == wanted.iter().collect())
-}
-
-/// True if the violations have exactly the wanted causes, or if none are given.
-fn has_causes(violations: &[Violation], wanted: &[Cause]) -> bool {
-    let seen: SortedSet<Cause> = violations.iter().map(|violation| violation.cause).collect();
-    wanted.is_empty() || seen == wanted.iter().copied().collect()
-}
-
-/// Returns how many records the violations concern, or the number of violations if they concern none.
-fn concerned(violations: &[Violation]) -> i64 {
-    let records = all_records(violations).len();
-    i64::try_from(if records == 0 { violations.len() } else { records }).unwrap_or(i64::MAX)
-}
-
-fn compare(wanted: &Comparison, seen: i64) -> bool {
-    match wanted {
-        Comparison::Equal(value) => seen == *value,
-        Comparison::AtLeast(value) => seen >= *value,
-        Comparison::AtMost(value) => seen <= *value,
-        Comparison::MoreThan(value) => seen > *value,
-        Comparison::LessThan(value) => seen < *value,
+    /// True if a member was killed whose effects are printed lines.
+    fn may_have_lost_lines(&self, group: &str) -> bool {
+        let model = &self.model;
+        let effects = model.history.setup.groups.get(group).map_or(&[][..], |it| &it.effects);
+        effects.iter().any(|effect| effect.is_printed)
+            && model.injected.iter().any(|(event, kind)| {
+                matches!(kind, FaultKind::ClientCrash | FaultKind::ClientPowerLoss)
+                    && model.is_member(group, &model.history.event(*event).node)
+            })
     }
-}
 
-/// Returns `holds under broker crashes (12 examined)`, `violated: orders-0@2..4 (retry-duplicate)` or `unknown: ...`.
-fn describe(verdict: &Verdict) -> String {
-    match verdict {
-        Verdict::Holds { examined, under, besides } => {
-            let besides = besides.as_ref().map_or(String::new(), |besides| format!("; {besides}"));
-            format!("holds {under} ({examined} examined{besides})")
-        }
-        Verdict::Unknown { reason, .. } => format!("unknown: {reason}"),
-        Verdict::Violated { violations } => {
-            let causes: SortedSet<Cause> = violations.iter().map(|v| v.cause).collect();
-            let causes: Vec<_> = causes.into_iter().map(|cause| cause.to_string()).collect();
-            let records = places(violations);
-            let what = if records.is_empty() {
-                violations.first().map_or(String::new(), |violation| violation.what.to_string())
-            } else {
-                records
-            };
-            format!("violated: {what} ({})", causes.join(", "))
-        }
+    /// Judges a guarantee about the cluster's inner state. It reports a violated invariant even where an exemption waives it.
+    fn view_of_invariants(&self, guarantee: Guarantee, of: &str) -> Described<'_> {
+        use Invariant::*;
+        let Judge { model, invariants } = self;
+        let select = |wanted: &[Invariant], of: &str| {
+            invariants.replicas.select(wanted, |it| of == CLUSTER || Model::is_of(it, of))
+        };
+        let mut excluded = SortedMap::new();
+        let mut open = model.leaderless(of).map(Unknown::Leaderless);
+        let (checked, violations) = match guarantee {
+            Guarantee::ProtocolKept => {
+                let report = invariants.protocol(model);
+                excluded.extend(report.exempted);
+                (report.examined, Vec::from_iter(report.violation))
+            }
+            Guarantee::QuorumAgrees => select(
+                &[
+                    OneLeaderPerEpoch,
+                    CommittedStays,
+                    ReplicasAgree,
+                    HighWatermarkWithinIsr,
+                    HighWatermarkRises,
+                ],
+                METADATA,
+            ),
+            _ => {
+                open = open.or(model.no_end().map(Unknown::NoEnd));
+                let healed = if model.no_end().is_none() {
+                    select(&[Heals], of)
+                } else {
+                    Default::default()
+                };
+                match guarantee {
+                    Guarantee::ClusterHeals => healed,
+                    // The absence of a second leader alone does not make it hold: records must have been compared.
+                    _ => (
+                        select(&[ReplicasAgree], of).0,
+                        [select(&[ReplicasAgree, OneLeaderPerEpoch], of).1, healed.1].concat(),
+                    ),
+                }
+            }
+        };
+        let status = match model.setup_failure.map(Unknown::SetupFailed).or(open) {
+            _ if !violations.is_empty() => Status::Violated,
+            Some(why) => Status::Unknown(why),
+            None if checked == 0 => Status::Unknown(Unknown::NothingToCheck),
+            None => Status::Holds,
+        };
+        let violations = violations.into_iter().map(|violation| match guarantee {
+            Guarantee::ProtocolKept => violation,
+            _ => with_root_cause(model, invariants, of, violation),
+        });
+        Described { status, checked, excluded, violations: violations.collect() }
     }
-}
-
-/// Returns `orders-0@2..4, orders-1@0`.
-fn places(violations: &[Violation]) -> String {
-    let records: Vec<_> = all_records(violations).into_iter().collect();
-    let texts = records.chunk_by(|one, next| one.partition == next.partition).map(|records| {
-        format!("{}@{}", records[0].partition, ranges(records.iter().map(|it| it.offset.0)))
-    });
-    texts.collect::<Vec<_>>().join(", ")
 }

@@ -1,48 +1,28 @@
-//! Reads a history and says which guarantees held, with evidence.
+//! Judges a trial: joins the model, the guarantees, the invariants and diagnosis, and words the verdicts.
 //!
-//! A checker shares no code with the system that it judges, and sees nothing but the history. Every checker is linear
-//! in the history's length, apart from look-ups, and has failed on a hand-written history. It answers *unknown*, not
-//! *holds*, if there was nothing to judge.
+//! | module | does |
+//! |---|---|
+//! | `judge` | one guarantee's verdict: `retrial-guarantees` decides it, and `retrial-diagnosis` then names the causes |
+//! | `verdict`, `faults` | what a verdict rests on: things checked, exemptions used, faults survived |
+//! | `expectations`, `facts` | a plan's `[[expect]]` tables, and the survey of all guarantees |
+//! | `coverage` | the interesting states that a trial reached |
+//! | `trial` | the result of a finished trial |
+//!
+//! Nothing here shares code with the system that it judges, or sees anything but the history.
 
-mod agreement;
-mod causes;
-mod commits;
 mod coverage;
-mod delivery;
-mod effects;
+mod expectations;
 mod facts;
 mod faults;
-mod gaps;
-mod handovers;
-mod holdings;
-mod index;
 mod judge;
-mod leadership;
-mod liveness;
-mod order;
-mod owners;
-mod polls;
-mod positions;
-mod rebalances;
-mod replication;
-mod shares;
-mod survival;
 #[cfg(test)]
 mod tests;
-mod transactions;
 mod trial;
 mod verdict;
-mod writes;
-
-use retrial_invariants as replicas;
-use retrial_model::{
-    self as compaction, self as damage, self as incarnations, self as loads, owed,
-};
 
 pub use coverage::{CoverageGoal, reached};
-pub use index::Index;
-pub use judge::{Finding, Judged, Judgement, check, judge, judge_all, survey};
-pub use retrial_invariants::{Broken, Invariant};
-pub use survival::lost_records;
+pub use expectations::{Finding, Judged, Judgement, judge, judge_all, survey};
+pub use judge::Judge;
+pub use retrial_invariants::{Broken, Evidence, Invariant, Violation};
 pub use trial::{Trial, TrialEnd, UnfiredStep};
-pub use verdict::{Evidence, Verdict, Violation};
+pub use verdict::Verdict;

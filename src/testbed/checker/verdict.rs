@@ -1,83 +1,213 @@
-//! Defines verdicts and their evidence.
+//! Defines verdicts, and words what they rest on.
 
 use std::sync::Arc;
 
-pub(super) use retrial_invariants::{Breaches, at, ranges};
-pub use retrial_invariants::{Evidence, Violation};
+use retrial_guarantees::Unknown;
+use retrial_history::{ClientEvent, ProgramEvent, TrialEvent};
+use retrial_invariants::{Violation, ranges};
+use retrial_model::{HiddenWork, NoEnd};
+use retrial_plan::{Cause, Exemption, Guarantee, RecordAt};
+use retrial_types::{SortedMap, SortedSet};
 
-use super::{faults::FaultModel, index::Index};
+use crate::faults::FaultModel;
 
 /// The result of judging one guarantee. Unknown never counts as holds.
 #[derive(Clone, PartialEq, Debug)]
-#[allow(missing_docs)]
 pub enum Verdict {
-    /// No breach was found. `examined` is the number of checks, never 0; `under` names the faults of the run.
+    /// No anomaly was found.
     Holds {
+        /// The number of things that were checked, never 0.
         examined: u64,
+        /// Their name, in the singular: `record`, `commit`.
+        unit: &'static str,
+        /// The faults that the guarantee survived.
         under: FaultModel,
-        /// The records that were left out, as `3 were deleted before billing began`.
-        besides: Option<Arc<str>>,
+        /// How many things were left out, by exemption.
+        excluded: SortedMap<Exemption, u64>,
+        /// A limit of the observation on which the verdict rests.
+        caveat: Option<&'static str>,
     },
     /// It is broken at least once.
-    Violated { violations: Vec<Violation> },
-    /// There was nothing to judge, or not enough is known. This never counts as holding.
+    Violated {
+        /// Never empty.
+        violations: Vec<Violation>,
+    },
+    /// There was nothing to judge, or not enough is known.
     Unknown {
+        /// Ends with the remedy, if there is one.
         reason: Arc<str>,
         /// True if there was something to judge.
         is_open: bool,
     },
 }
 
+/// The caveat of a verdict that rests on printed lines, if the program was killed.
+pub(crate) const HIDDEN_BY_KILL: &str =
+    "effects are printed lines, and a kill can hide those still in a buffer";
+
 impl Verdict {
-    /// Returns the verdict of a checker that examined so many things and found these breaches.
-    pub(super) fn of(
-        index: &Index<'_>,
-        examined: u64,
-        violations: Vec<Violation>,
-        nothing: &str,
-    ) -> Self {
-        if !violations.is_empty() {
-            Verdict::Violated { violations }
-        } else if examined == 0 {
-            Verdict::Unknown { reason: nothing.into(), is_open: false }
-        } else {
-            Verdict::Holds { examined, under: index.fault_model.clone(), besides: None }
-        }
-    }
-
-    pub(super) fn unknown(reason: impl Into<Arc<str>>) -> Self {
-        Verdict::Unknown { reason: reason.into(), is_open: true }
-    }
-
-    /// Adds what was left out. If that was all, the verdict says so.
-    pub(super) fn besides(self, left_out: Option<String>) -> Self {
-        let Some(left_out) = left_out else { return self };
+    /// Returns `holds: 12 records checked under 1 broker crash`, `violated: orders-0@2..4 (retry-duplicate)` or
+    /// `unknown: ...`.
+    pub(crate) fn describe(&self) -> String {
         match self {
-            Verdict::Holds { examined, under, .. } => {
-                Verdict::Holds { examined, under, besides: Some(left_out.into()) }
+            Verdict::Holds { examined, unit, under, excluded, caveat } => {
+                let plural = if *examined == 1 { "" } else { "s" };
+                let basis = format!("holds: {examined} {unit}{plural} checked {under}");
+                let parts = [basis].into_iter().chain(said_excluded(excluded));
+                parts.chain(caveat.map(str::to_owned)).collect::<Vec<_>>().join("; ")
             }
-            Verdict::Unknown { is_open: false, .. } => Verdict::unknown(left_out),
-            verdict => verdict,
+            Verdict::Unknown { reason, .. } => format!("unknown: {reason}"),
+            Verdict::Violated { violations } => {
+                let causes: SortedSet<Cause> = violations.iter().map(|it| it.cause).collect();
+                let causes: Vec<_> = causes.into_iter().map(|cause| cause.to_string()).collect();
+                let records: Vec<_> = records_of(violations).into_iter().collect();
+                let places =
+                    records.chunk_by(|one, next| one.partition == next.partition).map(|records| {
+                        format!(
+                            "{}@{}",
+                            records[0].partition,
+                            ranges(records.iter().map(|it| it.offset.0))
+                        )
+                    });
+                let what = match records.is_empty() {
+                    true => violations[0].what.to_string(),
+                    false => places.collect::<Vec<_>>().join(", "),
+                };
+                format!("violated: {what} ({})", causes.join(", "))
+            }
         }
     }
+}
 
-    /// Returns the verdict that both hold.
-    pub(super) fn and(self, other: Verdict) -> Self {
-        match (self, other) {
-            (Verdict::Violated { violations: mut a }, Verdict::Violated { violations: b }) => {
-                a.extend(b);
-                Verdict::Violated { violations: a }
-            }
-            (violated @ Verdict::Violated { .. }, _) | (_, violated @ Verdict::Violated { .. }) => {
-                violated
-            }
-            (unknown @ Verdict::Unknown { .. }, _) | (_, unknown @ Verdict::Unknown { .. }) => {
-                unknown
-            }
-            (
-                Verdict::Holds { examined: a, under, besides },
-                Verdict::Holds { examined: b, besides: other, .. },
-            ) => Verdict::Holds { examined: a.max(b), under, besides: besides.or(other) },
+/// Returns the records that the violations concern.
+pub(crate) fn records_of(violations: &[Violation]) -> SortedSet<&RecordAt> {
+    violations.iter().flat_map(|violation| &violation.records).collect()
+}
+
+/// Returns `8 excluded (superseded-by-compaction)` for each exemption.
+fn said_excluded(excluded: &SortedMap<Exemption, u64>) -> impl Iterator<Item = String> {
+    excluded.iter().map(|(exemption, count)| format!("{count} excluded ({exemption})"))
+}
+
+/// Returns the name of the things that a guarantee examines, and what it says if the trial had none.
+pub(crate) fn subject_matter(guarantee: Guarantee) -> (&'static str, &'static str) {
+    use Guarantee::*;
+    match guarantee {
+        ProcessedAtMostOnce | EffectAtMostOnce | ProcessedInOrder => {
+            ("record", "no record was processed")
         }
+        ProcessedAtLeastOnce
+        | ProcessedExactlyOnce
+        | EffectAtLeastOnce
+        | EffectExactlyOnce
+        | SurvivingRecordsProcessed => ("record", "no acked record is in the group's topics"),
+        EffectsInKeyOrder => ("effect", "no record with a key was processed"),
+        PartitionOrder | NoDuplicateAppend => ("record", "no record is in the log"),
+        KeyOrder => ("record", "no record has a key"),
+        TopicOrder | MonotonePolls | NoSkip | CommittedReadsStable | OneHolder => {
+            ("record", "no record was delivered")
+        }
+        AckedRecordsSurvive | AcknowledgedIsFinal => ("record", "no record was acknowledged"),
+        NoCommitPassesUnprocessed => ("commit", "nothing was committed"),
+        PositionsFollowCommits => ("offset", "the group took up no position and committed nothing"),
+        OffsetsAgree => ("offset", "no offset was shown to anybody"),
+        OneOwner => ("assignment", "no partition was assigned"),
+        LosersCannotCommit => ("commit", "no member tried to commit"),
+        OnlyMovedPartitionsStop => ("handover", "no member gave up a partition"),
+        StaticMembersKeepPartitions => ("restart", "no static member restarted"),
+        LagDrains => ("partition", "the logs were not read back"),
+        GroupSettles => ("group", "the group was never formed"),
+        WritesAccepted => ("send", "nothing was sent"),
+        TransactionsAtomic => ("transaction", "no transaction wrote a record"),
+        ReadCommitted => ("record", "the group got no record of a transaction"),
+        TransactionsInOrder => ("record", "no record is part of a transaction"),
+        NoHangingTransaction => ("append", "no log holds a transaction"),
+        LastStableOffsetAdvances => ("partition", "no log holds a transaction"),
+        NoReadCycle => ("transaction pair", "no transaction got a record of another"),
+        NoWriteCycle => ("transaction pair", "no two transactions wrote to one partition"),
+        ReplicasAgree => ("state", "no follower showed a record as committed"),
+        QuorumAgrees => ("state", "no controller led"),
+        ClusterHeals => ("partition", "no partition has replicas"),
+        ProtocolKept => ("operation", "nothing was written or read"),
+    }
+}
+
+/// Returns the verdict for a guarantee of `of` that is unknown.
+pub(crate) fn unknown(
+    guarantee: Guarantee,
+    of: &str,
+    why: Unknown<'_>,
+    excluded: &SortedMap<Exemption, u64>,
+) -> Verdict {
+    use Exemption::{DeletedBeforeStart, DeletedByPolicy};
+    let is_open = match why {
+        Unknown::NothingToCheck | Unknown::NotApplicable => false,
+        Unknown::AllExcluded => {
+            [DeletedBeforeStart, DeletedByPolicy].iter().any(|it| excluded.contains_key(it))
+        }
+        _ => true,
+    };
+    let reason = match why {
+        Unknown::NothingToCheck => subject_matter(guarantee).1.to_owned(),
+        Unknown::AllExcluded => {
+            format!(
+                "nothing is left to check: {}",
+                said_excluded(excluded).collect::<Vec<_>>().join(", ")
+            )
+        }
+        Unknown::NotApplicable
+            if matches!(guarantee, Guarantee::OneHolder | Guarantee::AcknowledgedIsFinal) =>
+        {
+            format!("{of} is no share group")
+        }
+        Unknown::NotApplicable => {
+            format!("{of} is a share group, which has no positions, commits or owners")
+        }
+        Unknown::NoEffect => "the application leaves no effect".to_owned(),
+        Unknown::NoGroup => format!("{of} reads without a group, so it commits nothing"),
+        Unknown::RebalanceNotShown => {
+            "a member is outside, and Apache Kafka shows no rebalance".to_owned()
+        }
+        Unknown::NoEnd(NoEnd::Limit(what)) => {
+            format!("the trial did not come to its end: {what}. Raise `run.limit`")
+        }
+        Unknown::NoEnd(NoEnd::Crashed) => "the trial crashed".to_owned(),
+        Unknown::NoEnd(NoEnd::NotReadBack) => "the logs were not read back".to_owned(),
+        Unknown::Leaderless(partition) => format!(
+            "{partition} could not be read at the end: no replica may lead it without an unclean election"
+        ),
+        Unknown::HiddenWork(hidden) => said_hidden(of, hidden),
+        Unknown::Uncertain(event) => said_hidden(of, HiddenWork::Uncertain(event)),
+        Unknown::CutOff(event) | Unknown::SetupFailed(event) => match event.kind.trial() {
+            Some(TrialEvent::CutOff { client, what, key }) => {
+                format!("the trial stopped waiting for {client}: {what}. Raise `{key}`")
+            }
+            Some(TrialEvent::SetupFailed { client, .. }) => {
+                format!("{client} is not set up correctly")
+            }
+            _ => unreachable!("the model keeps only such events"),
+        },
+    };
+    Verdict::Unknown { reason: reason.into(), is_open }
+}
+
+/// Says why the history does not show on which records a group has worked.
+pub(crate) fn said_hidden(group: &str, hidden: HiddenWork<'_>) -> String {
+    match hidden {
+        HiddenWork::NoEffect => {
+            format!(
+                "the program of {group} does not show its work. Say with `effect` how to see it"
+            )
+        }
+        HiddenWork::Uncertain(event) => match (event.kind.program(), event.kind.client()) {
+            (Some(ProgramEvent::Uncertain { reason, .. }), _) => reason.to_string(),
+            (_, Some(ClientEvent::Error { message, .. })) => {
+                format!("{message}. See `retrial explain effect`")
+            }
+            _ => unreachable!("the model keeps only such events"),
+        },
+        HiddenWork::NothingMatched => format!(
+            "{group} has committed records, and did nothing that its `effect` describes. Compare it with `--logs`"
+        ),
     }
 }

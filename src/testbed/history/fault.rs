@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 macro_rules! kinds {
-    ($($kind:ident $words:literal)*) => {
+    ($($kind:ident $one:literal $words:literal)*) => {
         /// A kind of fault. Digests hash its position, so a new kind comes last.
         #[derive(
             Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize,
@@ -14,6 +14,15 @@ macro_rules! kinds {
         #[allow(missing_docs)]
         pub enum FaultKind {
             $($kind,)*
+        }
+
+        impl FaultKind {
+            /// Returns the words for one such fault: `severed link`.
+            pub fn singular(self) -> &'static str {
+                match self {
+                    $(FaultKind::$kind => $one,)*
+                }
+            }
         }
 
         impl fmt::Display for FaultKind {
@@ -29,25 +38,25 @@ macro_rules! kinds {
 
 // `DamagedLog` and those from `BrokerCrash` to `FailingHandler` have events of their own, and no `MachineEvent::Fault`.
 kinds! {
-    Sever "severed links"
-    Hold "held links"
-    Delay "slow links"
-    Reset "reset connections"
-    SlowDisk "slow disks"
-    FullDisk "full disks"
-    LyingDisk "lying disks"
-    WipedDisk "wiped disks"
-    MovedClock "moved clocks"
-    Stall "stalled handlers"
-    LosePackets "lost packets"
-    Throttle "throttled links"
-    FailingDisk "failing disks"
-    BrokerCrash "broker crashes"
-    BrokerPowerLoss "broker power losses"
-    ClientCrash "client crashes"
-    ClientPowerLoss "client power losses"
-    Pause "pauses"
-    FailingHandler "failing handlers"
-    ForgottenConnections "forgotten connections"
-    DamagedLog "damaged logs"
+    Sever "severed link" "severed links"
+    Hold "held link" "held links"
+    Delay "slow link" "slow links"
+    Reset "reset connection" "reset connections"
+    SlowDisk "slow disk" "slow disks"
+    FullDisk "full disk" "full disks"
+    LyingDisk "lying disk" "lying disks"
+    WipedDisk "wiped disk" "wiped disks"
+    MovedClock "moved clock" "moved clocks"
+    Stall "stalled handler" "stalled handlers"
+    LosePackets "lost packet" "lost packets"
+    Throttle "throttled link" "throttled links"
+    FailingDisk "failing disk" "failing disks"
+    BrokerCrash "broker crash" "broker crashes"
+    BrokerPowerLoss "broker power loss" "broker power losses"
+    ClientCrash "client crash" "client crashes"
+    ClientPowerLoss "client power loss" "client power losses"
+    Pause "pause" "pauses"
+    FailingHandler "failing handler" "failing handlers"
+    ForgottenConnections "forgotten connection" "forgotten connections"
+    DamagedLog "damaged log" "damaged logs"
 }

@@ -51,6 +51,8 @@ impl<'a> Model<'a> {
             ended: HashMap::default(),
             send_ends: Vec::new(),
             acked: Vec::new(),
+            targets: Default::default(),
+            logged: Default::default(),
             retries: SortedMap::new(),
             producer_events: SortedMap::new(),
             late: HashMap::default(),
@@ -205,6 +207,9 @@ impl<'a> Model<'a> {
             EventKind::Program(SendEnded { record, outcome, partition, offset }) => {
                 self.ended.insert(record, event.id);
                 self.send_ends.push(event);
+                if let Some(partition) = partition {
+                    self.targets.insert((&event.node, partition));
+                }
                 if let (Outcome::Ok, Some(partition)) = (outcome, partition)
                     && !self.is_late(event, record, partition, *offset)
                 {

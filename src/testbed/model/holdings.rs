@@ -16,6 +16,13 @@ pub struct Holding<'a> {
     pub ended: Option<&'a Event>,
 }
 
+impl Holding<'_> {
+    /// True if the member had the partition at the event.
+    pub fn includes(&self, event: EventId) -> bool {
+        self.began.id <= event && self.ended.is_none_or(|ended| event < ended.id)
+    }
+}
+
 /// True if the member does not have the partition after this event of its own.
 pub fn ends_holding(event: &Event, partition: &TopicPartition) -> bool {
     match &event.kind {

@@ -47,8 +47,8 @@ pub(crate) struct Output<'a> {
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Ledgers<'a> {
     groups: SortedMap<&'a str, SortedMap<TopicPartition, Entries>>,
-    /// For each record in a retry topic, the record of which it is a copy.
-    originals: HashMap<&'a RecordId, &'a RecordId>,
+    /// For each record in a retry topic, the group that sent it there and the record of which it is a copy.
+    originals: HashMap<&'a RecordId, (&'a str, &'a RecordId)>,
 }
 
 impl<'a> Ledgers<'a> {
@@ -73,8 +73,9 @@ impl<'a> Ledgers<'a> {
             Some(ProgramEvent::Forwarded { of, copy }) => {
                 self.of(group, of).outputs.push(copy.clone());
                 // A resend of the original under its own number must not make a cycle.
-                let original = of.record.as_ref().map(|it| self.original(it));
-                self.originals.extend(original.filter(|it| *it != copy).map(|it| (copy, it)));
+                let original = of.record.as_ref().map(|it| self.original(group, it));
+                self.originals
+                    .extend(original.filter(|it| *it != copy).map(|it| (copy, (group, it))));
             }
             _ => {}
         }
@@ -135,8 +136,8 @@ impl<'a> Ledgers<'a> {
         here.iter().find(|entry| entry.record.as_ref() == record)
     }
 
-    /// Returns the record of which this one is a copy in a retry topic, or else the record itself.
-    pub fn original<'r>(&self, record: &'r RecordId) -> &'r RecordId
+    /// Returns the record of which this one is a copy in a retry topic of the group, or else the record itself.
+    pub fn original<'r>(&self, group: &str, record: &'r RecordId) -> &'r RecordId
     where
         'a: 'r,
     {
@@ -144,15 +145,15 @@ impl<'a> Ledgers<'a> {
         if self.originals.is_empty() {
             return record;
         }
-        self.originals.get(record).copied().unwrap_or(record)
+        self.originals.get(record).filter(|(by, _)| *by == group).map_or(record, |(_, it)| it)
     }
 
     /// Returns the piece of work that a record asks for.
-    pub fn work_of<'r>(&self, record: &'r RecordId) -> WorkId<'r>
+    pub fn work_of<'r>(&self, group: &str, record: &'r RecordId) -> WorkId<'r>
     where
         'a: 'r,
     {
-        let original = self.original(record);
+        let original = self.original(group, record);
         (&original.producer, original.number)
     }
 
@@ -161,7 +162,7 @@ impl<'a> Ledgers<'a> {
         let mut works: HashMap<WorkId<'_>, Vec<Seen<'_>>> = HashMap::default();
         for seen in self.seen_by(group) {
             if let Some(record) = &seen.entry.record {
-                works.entry(self.work_of(record)).or_default().push(seen);
+                works.entry(self.work_of(group, record)).or_default().push(seen);
             }
         }
         works

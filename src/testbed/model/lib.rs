@@ -19,7 +19,6 @@ mod groups;
 mod holdings;
 mod ledger;
 mod model;
-pub mod owed;
 mod queries;
 mod records;
 mod shares;

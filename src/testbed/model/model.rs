@@ -1,10 +1,10 @@
 //! Defines the tables of a finished history.
 
-use std::{borrow::Cow, ops::Deref};
+use std::{borrow::Cow, cell::OnceCell, ops::Deref};
 
 use retrial_history::{Event, EventId, Fates, FaultKind, History, NodeName, RecordId};
-use retrial_types::{Offset, SortedMap, TopicPartition};
-use rustc_hash::FxHashMap as HashMap;
+use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
+use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
 use crate::groups::{Commit, Doings, GroupLog};
 use crate::records::{Acked, FinalLog};
@@ -31,6 +31,8 @@ pub struct Model<'a> {
     pub send_ends: Vec<&'a Event>,
     /// The acknowledged sends.
     pub acked: Vec<Acked<'a>>,
+    /// Each client with the partitions to which it has sent.
+    pub(crate) targets: SortedSet<(&'a NodeName, &'a TopicPartition)>,
     /// Batches sent again, by machine.
     pub retries: SortedMap<&'a NodeName, Vec<&'a Event>>,
     /// The ends of `initTransactions()` and of simulated producers, by machine.
@@ -80,6 +82,8 @@ pub struct Model<'a> {
 
     /// The logs at the end.
     pub logs: SortedMap<&'a TopicPartition, FinalLog<'a>>,
+    /// Their records. Few checks need the set, so it is filled on first use.
+    pub(crate) logged: OnceCell<HashSet<RecordId>>,
     /// How transactions ended in these logs.
     pub fates: Fates<'a>,
     /// The last stable offset of each log with transactions at the end, and the event that shows it.

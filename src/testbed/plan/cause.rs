@@ -70,6 +70,20 @@ causes! {
     HandedOff => "Commit an offset only after the tasks have finished that record and all before it.";
     /// The handler failed on the record, and the loop went on with the next one.
     SkippedAfterError => "Retry the failed record, or write it to a dead-letter topic before you commit past it.";
+    /// The program received the record, went on without its effect, and committed past it.
+    SkippedByProgram =>
+        "Find the branch that drops such a record; if that is meant, name its outcome as an alternative effect.";
+    /// A process stopped while it had the record. The next one received it again and dropped it, as if it were done.
+    SkippedAsDuplicate => "Mark a record as done in the same transaction as its work, and not before.";
+    /// A consumer read records again that it had finished, without a rebalance or a reset. The program called seek(), or its
+    /// client library has a bug.
+    Rewound => "Seek only to unfinished records; if the program never seeks, upgrade its client library.";
+    /// A member had several records in hand, and finished a later one first.
+    ParallelWorkers => "Give all records of one key to the same worker.";
+    /// The record went through a retry topic, and later records were finished meanwhile.
+    RetryTopic => "Retry in place where order matters, or send the later records of that key the same way.";
+    /// A bug: a running member stopped its heartbeats, was removed from its group, and never joined again.
+    HeartbeatsStopped in Client => "Upgrade the client library, and restart a member that has had no assignment for long.";
     /// The record was acknowledged while it was only in the page cache. Then the power failed.
     UnflushedPowerLoss =>
         "Use acks=all and min.insync.replicas=2 with replicas that do not share their power, or set flush.messages=1.";

@@ -44,6 +44,44 @@ exemptions! {
 
     /// A later record in a compacted partition has the same key.
     SupersededByCompaction { scope: "one record", source: "cleanup.policy=compact; LogCleaner" }
+    /// The record is a tombstone, and compaction has kept it for delete.retention.ms.
+    TombstoneExpired { scope: "one record", source: "delete.retention.ms; KIP-534" }
+    /// Retention or an operator deleted the record, or its topic.
+    DeletedByPolicy { scope: "one record", source: "retention.ms, retention.bytes; DeleteRecords (KIP-107)" }
+    /// The record was deleted before the group first read its partition.
+    DeletedBeforeStart { scope: "one record", source: "auto.offset.reset=earliest starts at the log start offset" }
+    /// The record was sent with acks=0, so no broker acknowledged it.
+    AcksZero { scope: "one record", source: "acks=0 in ProducerConfig" }
+    /// The record's transaction was not committed, so consumers need not get it and compaction may remove it.
+    UncommittedTransaction { scope: "one record", source: "KIP-98" }
+    /// The record was written, or its transaction was still going on, while the logs were read back.
+    AfterReadBack { scope: "one record or transaction", source: "a fetch ends at the high watermark of its moment" }
+    /// Kafka lost the record. acked-records-survive and the at-least-once guarantees report that.
+    LostByKafka { scope: "one record", source: "acks=1, unclean.leader.election.enable (KIP-106), flush.messages" }
+    /// The record was sent after the commit, and got an offset that a truncation had freed.
+    OffsetReused { scope: "one record and one commit", source: "KIP-101, KIP-320" }
+    /// A consumer with assign() has no such partition, or began after the record.
+    OutsideAssignment { scope: "one record", source: "KafkaConsumer.assign" }
+    /// The group itself sent the record to a retry topic. It is judged together with its original.
+    CopyInRetryTopic { scope: "one record", source: "Kafka has no retry of single records; Spring's @RetryableTopic" }
+    /// The application chose the position with seek().
+    ApplicationSeek { scope: "one position, or one record before it", source: "KafkaConsumer.seek" }
+    /// The position was not in the log, so auto.offset.reset chose another.
+    OffsetOutOfRange { scope: "one position", source: "auto.offset.reset; OFFSET_OUT_OF_RANGE" }
+    /// The offset is that of a commit whose outcome is open: it has no response, or its coordinator was replaced.
+    CommitInDoubt { scope: "one offset", source: "CoordinatorRuntime appends a commit before it responds" }
+    /// A group without members accepts commits of any client, because tools and assign() need that.
+    EmptyGroup { scope: "one commit", source: "ClassicGroup.validateOffsetCommit" }
+    /// A static member stays in a generation for which it did not join, so it revokes partitions later.
+    StaticMemberAbsent { scope: "one revocation", source: "KIP-345" }
+    /// Something else changed the group while a static member restarted: a member, a topic, a deploy or its coordinator.
+    DisturbedRestart { scope: "one restart", source: "KIP-345" }
+    /// A simulated application called send() again for the record. Idempotence covers only the client's own retries.
+    ApplicationResend { scope: "one record", source: "KafkaProducer, on enable.idempotence" }
+    /// The program aborted the transaction before the record had left its client.
+    AbortedByProgram { scope: "one record", source: "TransactionAbortedException (KIP-654)" }
+    /// The record has no outcome, and a log has since lost or deleted an unacknowledged record that may have been it.
+    AppendUnconfirmed { scope: "one record", source: "a leader appends before it responds (ReplicaManager.appendRecords)" }
 
     // Exemptions of invariants.
 

@@ -70,7 +70,7 @@ macro_rules! guarantees {
 guarantees! {
     /// The group's handlers finish no record twice.
     ProcessedAtMostOnce: Group Reader;
-    /// At the end the group's handlers have finished every acknowledged record.
+    /// At the end the group's handlers have finished every acknowledged record. One that Kafka lost first is a violation.
     ProcessedAtLeastOnce: Group Reader;
     /// Every acknowledged record is processed, none twice.
     ProcessedExactlyOnce: Group Reader;
@@ -80,6 +80,11 @@ guarantees! {
     EffectAtLeastOnce: Group Reader;
     /// Every acknowledged record has one effect in the group's sink, and no more.
     EffectExactlyOnce: Group Reader;
+    /// The records of each key have their first effects in the order of their offsets.
+    EffectsInKeyOrder: Group Reader;
+    /// At the end the group's handlers have finished every acknowledged record that Kafka has not lost. It judges the
+    /// consumers alone.
+    SurvivingRecordsProcessed: Group Reader;
     /// In each partition the records of one producer are in the order in which they were first sent.
     PartitionOrder: Topic Partition Producer;
     /// The records of one key are in one partition, in the order in which they were first sent.
@@ -87,7 +92,7 @@ guarantees! {
     /// A group gets the records of a topic in the order in which they were sent, whatever their partition. Kafka does
     /// not promise this.
     TopicOrder: Group;
-    /// One send is one record in the log.
+    /// One send is one record in the log. For a real program, a record that it sends again after a failure counts too.
     NoDuplicateAppend: Topic Partition Producer;
     /// Every acknowledged record is in the log at the end, at its offset.
     AckedRecordsSurvive: Topic Partition Producer;
@@ -143,7 +148,7 @@ guarantees! {
     OneHolder: Group;
     /// A share group never gets a record again after a member was told that it is accepted or rejected.
     AcknowledgedIsFinal: Group;
-    /// A share group finishes the records of each partition in the order of their offsets. Kafka does not promise this.
+    /// A group finishes the records of each partition in the order of their offsets. A share group does not promise this.
     ProcessedInOrder: Group;
     /// No broker, coordinator or client library does what Kafka never does, whatever the settings: of = "cluster". Writes are
     /// confirmed when they are replicated, and a poll has the records at its position that it may see.
@@ -151,3 +156,14 @@ guarantees! {
 }
 
 named!(Guarantee);
+
+impl Guarantee {
+    /// True if it asks on which records a group has worked. A real program shows that only by its effects.
+    pub fn is_about_work(self) -> bool {
+        use Guarantee::*;
+        matches!(self, ProcessedAtMostOnce | ProcessedAtLeastOnce | ProcessedExactlyOnce)
+            || matches!(self, EffectAtMostOnce | EffectAtLeastOnce | EffectExactlyOnce)
+            || matches!(self, EffectsInKeyOrder | SurvivingRecordsProcessed | ProcessedInOrder)
+            || self == NoCommitPassesUnprocessed
+    }
+}

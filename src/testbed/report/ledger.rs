@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use retrial_checker::{Trial, Verdict, lost_records};
+use retrial_checker::{Trial, Verdict};
 use retrial_history::{
     ClientEvent, Event, Fate, Fates, FinalEvent, GroupSetup, History, LogChange, LoggedRecord,
     PositionReason, TransactionResult,
@@ -132,7 +132,7 @@ fn strips<'a>(trial: &'a Trial, ledgers: &Ledgers<'_>) -> Vec<Strip<'a>> {
         }
     }
     let accused = accused(trial);
-    let lost = lost_records(history);
+    let lost = retrial_guarantees::logs::lost_records(&Model::of(history));
     let began = beginnings(history);
     let fates = Fates::of(history);
     let mut strips = Vec::new();

@@ -3,6 +3,7 @@
 // A wrong line is a mistake of the test that wrote it, so it panics.
 #![allow(clippy::unwrap_used)]
 
+mod programs;
 mod replicas;
 mod script;
 mod shares;

@@ -30,7 +30,7 @@ use retrial_types::{Offset, Timestamp, TopicPartition};
 /// members `billing/1` and `billing/2` and appends its effects. A line of its own changes that: `acks-1`, `upserts`, `produces` (to
 /// `refunds`), `reads-committed`, `keeps-a-minute` (`retention.ms`), `deletes-before-1` (an operator), `shares-an-instance-id`, `is-static`, `compacts-orders`, `is-a-program`, `hides-its-work`,
 /// `matches-once`, `is-eager`, `syncs-each-append`, `is-a-share-group` (with two deliveries at most), `has-sessions` (of 45 s),
-/// `shop-is-a-program`, `on-apache-kafka`, `with-truncation` (or another historical behaviour). On the
+/// `is-a-reader`, `has-effects`, `has-keys` (even and odd), `shop-is-a-program`, `on-apache-kafka`, `with-truncation` (or another historical behaviour). On the
 /// compacted topic the number of a record is its key, those of `eraser` are tombstones, and these stay for a minute.
 pub fn history_of(text: &str) -> History {
     let mut script = Script {
@@ -41,7 +41,10 @@ pub fn history_of(text: &str) -> History {
         epochs: (0, 0),
         leader: None,
         isr: Vec::new(),
-        has_keys: says(text, "compacts-orders"),
+        keys: [("compacts-orders", u64::MAX), ("has-keys", 2)]
+            .into_iter()
+            .find(|it| says(text, it.0))
+            .map(|it| it.1),
     };
     for line in text.lines() {
         let words: Vec<&str> = line.split_whitespace().collect();
@@ -100,14 +103,14 @@ fn setup(text: &str) -> Setup {
         Some((Arc::clone(member), id))
     });
     let billing = GroupSetup {
-        effects: Vec::new(),
+        effects: crate::programs::effects(says(text, "has-effects"), says(text, "is-a-program")),
         topics: vec!["orders".into()],
         instance_ids: statics.collect(),
         members,
         effect: serde_json::from_value(effect.into()).unwrap(),
         program: says(text, "is-a-program") || says(text, "hides-its-work"),
         shows_work: !says(text, "hides-its-work"),
-        reader: false,
+        reader: says(text, "is-a-reader"),
         deleted_by: Vec::new(),
         reconfigured_by: Vec::new(),
         read_committed: says(text, "reads-committed"),
@@ -143,8 +146,8 @@ pub(crate) struct Script {
     pub(crate) isr: Vec<NodeName>,
     /// The step that causes the events.
     cause: Option<EventId>,
-    /// True if the number of each record is its key.
-    has_keys: bool,
+    /// The number of different keys, if records have one.
+    keys: Option<u64>,
     /// The record at each place.
     records: BTreeMap<(TopicPartition, Offset), RecordId>,
     at: u64,
@@ -216,6 +219,7 @@ impl Script {
         if !self.transact(actor, verb, words)
             && !self.replicate(actor, verb, words)
             && !self.share(actor, verb, words)
+            && !self.program(actor, verb, words)
         {
             self.act(actor, verb, words);
         }
@@ -263,7 +267,7 @@ impl Script {
         records
     }
 
-    fn all_of(&mut self, words: &[&str]) -> Vec<Delivery> {
+    pub(crate) fn all_of(&mut self, words: &[&str]) -> Vec<Delivery> {
         words.iter().flat_map(|word| self.records_of(word)).collect()
     }
 
@@ -394,7 +398,7 @@ impl Script {
     }
 
     fn sent(&self, record: &RecordId) -> ProgramEvent {
-        let key = self.has_keys.then(|| record.number.to_string().into());
+        let key = self.keys.map(|keys| (record.number % keys).to_string().into());
         ProgramEvent::Sent { record: record.clone(), topic: "orders".into(), key }
     }
 

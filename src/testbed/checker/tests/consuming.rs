@@ -49,7 +49,7 @@ const STORIES: &str = "
     billing/1 processes 0
     billing/1 commits 2
     log 0..1
-    = committed-before-processing billing processed-at-least-once 0@1
+    = skipped-by-program billing processed-at-least-once 0@1
     * billing/1 processes 0 => billing/1 processes 0; billing/1 errs UntracedEffect it names several records
     = unknown billing processed-at-least-once processed-at-most-once
     * billing/1 processes 0 =>

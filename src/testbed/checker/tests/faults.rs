@@ -22,11 +22,11 @@ fn a_run_in_which_nothing_happened_proves_nothing_about_faults() {
 
 #[test]
 fn crashes_are_classified_by_loss_and_machine() {
-    assert_eq!(under("b1 crashes"), "under broker crashes");
-    assert_eq!(under("b1 loses-power\n b2 loses-power"), "under broker power losses");
-    assert_eq!(under("shop crashes\n billing/2 crashes"), "under client crashes");
+    assert_eq!(under("b1 crashes"), "under 1 broker crash");
+    assert_eq!(under("b1 loses-power\n b2 loses-power"), "under 2 broker power losses");
+    assert_eq!(under("shop crashes\n billing/2 crashes"), "under 2 client crashes");
     let mixed = under("billing/1 loses-power\n b1 crashes\n b1 pauses");
-    assert_eq!(mixed, "under broker crashes, client power losses, pauses");
+    assert_eq!(mixed, "under 1 broker crash, 1 client power loss, 1 pause");
 }
 
 #[test]
@@ -43,9 +43,12 @@ fn every_kind_of_fault_has_a_description() {
         ("moved-clock", "moved clocks"),
         ("stall", "stalled handlers"),
     ] {
-        assert_eq!(under(&format!("b1 suffers {kind}")), format!("under {words}"));
+        assert_eq!(
+            under(&format!("b1 suffers {kind}\n b2 suffers {kind}")),
+            format!("under 2 {words}")
+        );
     }
-    assert_eq!(under("billing/1 fails-on 0"), "under failing handlers");
+    assert_eq!(under("billing/1 fails-on 0"), "under 1 failing handler");
 }
 
 #[test]
@@ -53,7 +56,7 @@ fn a_network_that_loses_packets_is_part_of_the_model() {
     let mut history = history_of("shop acks 0..1\n log 0..1");
     history.setup.loses_packets = true;
     assert_eq!(
-        FaultModel::of(&retrial_model::Model::of(&history)).to_string(),
+        FaultModel::of(&retrial_model::Model::of(&history), None).to_string(),
         "under lost packets"
     );
 }

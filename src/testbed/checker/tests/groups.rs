@@ -130,11 +130,11 @@ const STORIES: &str = "
     = holds billing positions-follow-commits
     The outcome of this commit is not known, so it may be in force.
     * billing/2 starts 4 committed => billing/2 starts 3 committed
-    = holds billing positions-follow-commits
+    = excluded billing positions-follow-commits
     * billing/2 starts 4 committed => billing/2 starts 0 seek
-    = holds billing positions-follow-commits
+    = excluded billing positions-follow-commits
     * billing/2 starts 4 committed => billing/2 errs OffsetOutOfRangeException; billing/2 starts 0 reset-to-earliest
-    = holds billing positions-follow-commits
+    = excluded billing positions-follow-commits
     * billing/2 starts 4 committed => billing/2 starts 2 committed
     = violated billing positions-follow-commits
     * billing/2 starts 4 committed => billing/2 starts 0 reset-to-earliest

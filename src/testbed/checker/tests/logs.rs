@@ -289,5 +289,5 @@ const AGREEMENT: &str = "
     * b2 accepts billing/1 orders-0@5 =>
     * 5 => 3
     = holds orders offsets-agree
-    = holds billing positions-follow-commits
+    = excluded billing positions-follow-commits
     ";

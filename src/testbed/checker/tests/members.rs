@@ -227,7 +227,7 @@ fn the_offsets_of_a_transaction_are_left_unless_it_is_aborted() {
         b1 takes O 7@0:commit
         billing/2 joins 2 orders-0
         billing/2 starts 5 committed
-        = holds billing positions-follow-commits
+        = excluded billing positions-follow-commits
         * 7@0:commit => 7@0:abort
         = wrong-committed-offset billing positions-follow-commits 0@1
         ",

@@ -3,6 +3,7 @@
 
 mod causes;
 mod consuming;
+mod exemptions;
 mod expectations;
 mod faults;
 mod groups;
@@ -11,6 +12,7 @@ mod members;
 mod mistakes;
 mod mutations;
 mod owed;
+mod programs;
 mod reached;
 mod rebalances;
 mod red;
@@ -23,25 +25,26 @@ use retrial_plan::{Cause, Guarantee, RecordAt};
 use retrial_script::history_of;
 use serde_json::from_value;
 
-use super::{Index, Verdict, Violation, check};
+use super::{Judge, Verdict, Violation};
 
 fn verdict(guarantee: Guarantee, of: &str, lines: &str) -> Verdict {
-    check(&Index::of(&history_of(lines)), guarantee, of)
+    Judge::of(&history_of(lines)).check(guarantee, of)
 }
 
 /// Judges stories. A story is a title after `#`, the lines of its history, and its verdicts:
 ///
 /// ```text
-/// = holds billing no-skip lag-drains     or `unknown`, or `violated`
+/// = holds billing no-skip lag-drains     or `unknown`, `violated`, or `excluded` if exemptions cover all
 /// = handed-off billing no-skip 0@1 0@2   one violation with this cause, or this anomaly, and these records of orders
-/// ! billing/1 skipped orders-0@1..2      its description
+/// ! billing/1 skipped orders-0@1..2      its description, or the whole text of another verdict
 /// - the log holds orders-0@1..2          its evidence; `...` stands for any
 /// * log 0..1 => log 0; log orders-1@     changes the history for the verdicts below, until the next changes
 /// ```
 fn judge_stories(stories: &str) {
+    let mut failed = Vec::new();
     for story in stories.split("# ").skip(1) {
         let mut lines = story.lines().map(str::trim).peekable();
-        println!("{:?}", lines.next());
+        let title = lines.next().unwrap();
         let mut history = Vec::new();
         while let Some(line) = lines.next_if(|line| !line.starts_with("= ")) {
             history.push(line);
@@ -64,28 +67,36 @@ fn judge_stories(stories: &str) {
                 while let Some(line) = lines.next_if(|line| line.starts_with(['!', '-'])) {
                     told.push(line);
                 }
-                judge_line(verdict, &told, &changed);
+                if std::panic::catch_unwind(|| judge_line(verdict, &told, &changed)).is_err() {
+                    failed.push(format!("{title}: {verdict}, in\n{changed}"));
+                }
             }
         }
     }
+    assert!(failed.is_empty(), "{}", failed.join("\n\n"));
 }
 
 /// Judges a history by a line such as `holds billing no-skip`.
 fn judge_line(line: &str, told: &[&str], history: &str) {
-    println!("{line}");
     let mut words = line.split_whitespace();
     let (expected, of) = (words.next().unwrap(), words.next().unwrap());
     let (records, guarantees): (Vec<_>, Vec<_>) = words.partition(|word| word.contains('@'));
     for guarantee in guarantees {
         let guarantee: Guarantee = from_value(guarantee.into()).unwrap();
         let violation = match (expected, verdict(guarantee, of, history)) {
-            ("holds", Verdict::Holds { examined: 1.., .. })
-            | ("unknown", Verdict::Unknown { .. })
-            | ("violated", Verdict::Violated { .. }) => continue,
+            ("holds", seen @ Verdict::Holds { examined: 1.., .. })
+            | ("unknown", seen @ Verdict::Unknown { .. }) => {
+                told.iter().for_each(|line| assert_eq!(line[2..], seen.describe()));
+                continue;
+            }
+            ("violated", Verdict::Violated { .. }) => continue,
+            ("excluded", Verdict::Unknown { reason, .. }) if reason.contains(" excluded (") => {
+                continue;
+            }
             (_, Verdict::Violated { mut violations }) if violations.len() == 1 => {
                 violations.remove(0)
             }
-            (_, other) => panic!("{guarantee:?}: {other:#?}"),
+            (_, other) => panic!("{guarantee:?}: {other:?}"),
         };
         match from_value::<Cause>(expected.into()) {
             Ok(cause) => {
@@ -93,10 +104,10 @@ fn judge_line(line: &str, told: &[&str], history: &str) {
                 let concerned: Vec<String> = violation.records.iter().map(of_orders).collect();
                 assert_eq!((violation.cause, concerned.join(" ")), (cause, records.join(" ")));
             }
-            Err(_) => assert_eq!(&*violation.anomaly, expected, "{violation:#?}"),
+            Err(_) => assert_eq!(&*violation.anomaly, expected, "{violation:?}"),
         }
         let is_ascending = violation.why.is_sorted_by(|a, b| a.event <= b.event);
-        assert!(is_ascending && !violation.why.is_empty(), "{violation:#?}");
+        assert!(is_ascending && !violation.why.is_empty(), "{violation:?}");
         is_told(&violation, told);
     }
 }
@@ -104,7 +115,7 @@ fn judge_line(line: &str, told: &[&str], history: &str) {
 /// Checks a violation's description and evidence, written as in stories.
 fn is_told(violation: &Violation, told: &[&str]) {
     let of_kind = |sign| told.iter().filter_map(move |line| line.strip_prefix(sign));
-    assert!(of_kind("! ").all(|what| *violation.what == *what), "{violation:#?}");
+    assert!(of_kind("! ").all(|what| *violation.what == *what), "{violation:?}");
     let chain: Vec<&str> = of_kind("- ").collect();
     let said: Vec<&str> = violation.why.iter().map(|evidence| &*evidence.says).collect();
     match chain.iter().position(|line| *line == "...") {

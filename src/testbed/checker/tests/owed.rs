@@ -78,7 +78,7 @@ const STORIES: &str = "
     log 1
     = deleted-before-read billing processed-at-least-once 0@2
     - b1 compacted orders-0, where 2 had no value
-    = holds eraser acked-records-survive
+    = excluded eraser acked-records-survive
     = holds billing committed-reads-stable
     * billing/1 polls 0..1; billing/1 processes 0..1 => billing/1 polls 1; billing/1 processes 1
     = holds billing processed-at-least-once

@@ -4,7 +4,7 @@ use retrial_plan::FactKind::{self, Moves, Overlap, Standstill, Unowned};
 use retrial_script::history_of;
 
 use super::judge_stories;
-use crate::{Index, facts::measure};
+use crate::{Judge, facts::measure};
 
 #[test]
 fn a_rebalance_is_judged_by_what_members_give_up_get_back_and_commit() {
@@ -48,7 +48,7 @@ const STORIES: &str = "
     * billing/1 joins 1 => billing/1 joins 3
     = holds billing losers-cannot-commit
     * billing/1 commits => b1 generation 3; billing/1 commits
-    = holds billing losers-cannot-commit
+    = excluded billing losers-cannot-commit
     * billing/1 commits 3 =>
     = unknown billing losers-cannot-commit
 
@@ -109,8 +109,8 @@ fn the_times_between_and_beside_owners_are_measured() {
         billing/1 loses orders-0
         billing/2 processes 1",
     );
-    let index = Index::of(&history);
-    let fact = |fact: FactKind, of: &str| measure(&index, fact, of, None, None).unwrap();
+    let index = Judge::of(&history);
+    let fact = |fact: FactKind, of: &str| measure(&index.model, fact, of, None, None).unwrap();
     assert_eq!([Unowned, Overlap, Moves].map(|it| fact(it, "billing")), [500, 3000, 2]);
     assert_eq!([Unowned, Overlap, Moves].map(|it| fact(it, "billing orders-0")), [0, 3000, 1]);
     assert_eq!([Overlap, Standstill].map(|it| fact(it, "billing orders-1")), [0, 502]);

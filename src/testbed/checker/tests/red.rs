@@ -327,4 +327,14 @@ const STORIES: &str = "
     * 1=shop#0 => 1=shop#0.2
     * shop retries orders-0 => shop sends shop#0.2
     = resent billing effect-at-most-once 0@1
+
+    # the records of a key are done in order, and those that Kafka keeps are done at all
+    has-keys
+    shop acks 0..2
+    billing/1 polls 0..2
+    billing/1 processes 0..2
+    log 0..2
+    = holds billing effects-in-key-order surviving-records-processed
+    * processes 0..2 => processes 2 0
+    = violated billing effects-in-key-order surviving-records-processed
     ";

@@ -3,11 +3,12 @@
 use retrial_plan::Cause;
 
 use super::{history_of, is_told, judge_stories};
-use crate::{Index, Invariant, replicas::InvariantViolation};
+use crate::{Invariant, Judge};
+use retrial_invariants::InvariantViolation;
 
 fn broke(lines: &str) -> Vec<InvariantViolation> {
     let history = history_of(lines);
-    Index::of(&history).invariants.replicas.violations().to_vec()
+    Judge::of(&history).invariants.replicas.violations().to_vec()
 }
 
 /// Returns the invariants that broke, each with its cause, and a `!` if nothing excuses it.
@@ -318,7 +319,7 @@ fn a_follower_that_sleeps_through_epochs_is_a_stale_one() {
         b3 copies 3 2
         b3 shows 4";
     let history = history_of(&format!("{BEGIN}{lines}"));
-    let breaches = Index::of(&history).invariants.replicas.violations().to_vec();
+    let breaches = Judge::of(&history).invariants.replicas.violations().to_vec();
     let [breach] = &breaches[..] else { panic!("{breaches:?}") };
     assert_eq!(breach.violation.cause, Cause::StaleFollower);
     let told = [

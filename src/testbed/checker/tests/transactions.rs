@@ -195,7 +195,8 @@ const PRODUCERS: &str = "
     shop acks 1
     b1 holds orders-0 0 7@0 7@1
     log 0
-    = holds orders no-hanging-transaction last-stable-offset-advances acked-records-survive
+    = excluded orders no-hanging-transaction last-stable-offset-advances
+    = holds orders acked-records-survive
     It had stopped before.
     * c checks; shop acks 1 => c checks
     = transaction-not-ended orders last-stable-offset-advances 0@0

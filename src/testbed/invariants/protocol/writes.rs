@@ -1,6 +1,6 @@
 //! Checks that an acknowledged record stays in its log until a replica loses it, or its time is over.
 
-use retrial_history::{Event, EventId, LogChange};
+use retrial_history::{Event, LogChange};
 use retrial_model::{Acked, FinalLog, Model, covers, may_remove};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::Offset;
@@ -52,7 +52,7 @@ fn without_offset(model: &Model<'_>, acked: &Acked<'_>) -> Option<Violation> {
 pub fn deleted_too_early(model: &Model<'_>, of: impl Fn(&Acked<'_>) -> bool) -> Vec<Violation> {
     let mut violations = Breaches::new();
     for acked in model.acked.iter().filter(|acked| of(acked)) {
-        let Some(deletion) = early_deletion(model, acked) else { continue };
+        let Some(deletion) = model.early_deletion(acked) else { continue };
         let place = at(acked.partition, acked.offset);
         violations.add(deletion, place.clone(), || {
             let node = &model.history.event(deletion).node;
@@ -70,19 +70,6 @@ pub fn deleted_too_early(model: &Model<'_>, of: impl Fn(&Acked<'_>) -> bool) -> 
         });
     }
     violations.into_violations()
-}
-
-fn early_deletion(model: &Model<'_>, acked: &Acked<'_>) -> Option<EventId> {
-    let topic = model.history.setup.topics.get(&acked.partition.topic.0)?;
-    let deleted = model.incarnations.at(acked.partition, acked.event).expiry_of(acked.offset)?;
-    if let Some(before) = topic.deleted_before {
-        return (acked.offset >= before).then_some(deleted);
-    }
-    let kept = topic.retention?.as_nanos();
-    // An offset may have had another record before. With acks=0 the offset is not known.
-    let sent = model.sent(acked.record).filter(|sent| deleted > *sent)?;
-    let [sent, gone] = [sent, deleted].map(|id| model.history.event(id).at);
-    (acked.offset >= Offset(0) && u128::from(gone - sent) < kept).then_some(deleted)
 }
 
 /// Checks the acknowledged records that are not at their offsets at the end, although no leader began without them.

@@ -83,4 +83,18 @@ impl<'a> Model<'a> {
     pub fn is_leaderless(&self, partition: &TopicPartition) -> bool {
         self.leaderless.contains(&partition)
     }
+
+    /// Returns the first fault of this kind on the machine, from the event on.
+    pub fn fault_on(&self, node: &str, wanted: FaultKind, from: EventId) -> Option<EventId> {
+        let mut faults =
+            self.injected.iter().filter(|(event, kind)| *event >= from && *kind == wanted);
+        faults.find(|(event, _)| *self.history.event(*event).node == *node).map(|(event, _)| *event)
+    }
+
+    /// Returns the wipe of each replica's disk, if all of them were wiped after the event.
+    pub fn wipes(&self, partition: &TopicPartition, since: EventId) -> Option<Vec<EventId>> {
+        let replicas = self.incarnations.at(partition, since).replicas();
+        let wipes = replicas.iter().map(|node| self.fault_on(node, FaultKind::WipedDisk, since));
+        wipes.collect::<Option<Vec<_>>>().filter(|wipes| !wipes.is_empty())
+    }
 }

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use retrial_history::{ClientEvent, Delivery, Event, EventId, EventKind, GroupChange, RecordId};
+use retrial_history::{
+    ClientEvent, Delivery, Event, EventId, EventKind, GroupChange, MachineEvent, RecordId,
+};
 use retrial_types::{Offset, TopicPartition};
 
 use crate::{groups::GroupLog, model::Model, timelines::Incarnation};
@@ -100,5 +102,28 @@ impl<'a> Model<'a> {
             EventKind::Client(ClientEvent::PositionSet { offset, .. }) => Some(*offset),
             _ => None,
         }
+    }
+
+    /// Returns the start of the log when the group first took up a position in the partition.
+    pub fn beginning(
+        &self,
+        group: &str,
+        partition: &TopicPartition,
+        incarnation: &Incarnation,
+    ) -> Option<Offset> {
+        let loads = self.share_loads.get(&(group, partition)).into_iter().flatten().copied();
+        let first = self.positions_in(group, partition, incarnation).chain(loads).next()?;
+        Some(incarnation.start_at(first.id))
+    }
+
+    /// Returns the member's last join or start before the event. It asks for committed offsets then or later.
+    pub fn joined_or_started(&self, group: &str, member: &str, before: EventId) -> EventId {
+        let mut joins = self.group(group).joins.iter().map(|join| join.event);
+        let joined = joins.rfind(|it| it.id < before && *it.node == *member).map(|it| it.id);
+        let changes = self.machines.get(member).map_or(&[][..], |it| it.until(before));
+        let started = changes.iter().map(|(event, _)| *event).rfind(|event| {
+            matches!(self.history.event(*event).kind.machine(), Some(MachineEvent::Started { .. }))
+        });
+        joined.max(started).unwrap_or_default()
     }
 }

@@ -1,9 +1,10 @@
 //! Questions about records: when they were sent, how their sends ended, and whether the logs have them.
 
 use retrial_history::{ClientEvent, Event, EventId, EventKind, Outcome, ProgramEvent, RecordId};
-use retrial_types::TopicPartition;
+use retrial_types::{Offset, TopicPartition};
+use rustc_hash::FxHashSet as HashSet;
 
-use crate::{model::Model, records::Acked};
+use crate::{model::Model, records::Acked, transactions::Transaction};
 
 impl<'a> Model<'a> {
     /// Returns the event by which the record was sent; `None` if the workload did not send it.
@@ -92,5 +93,84 @@ impl<'a> Model<'a> {
         let Some(rest) = of.strip_prefix(partition.topic.as_str()) else { return false };
         rest.is_empty()
             || rest.strip_prefix('-').is_some_and(|it| it.parse() == Ok(partition.partition))
+    }
+
+    /// Returns the event by which the program first sent the record. A record of a transaction counts for itself, because
+    /// the program has aborted its earlier attempts.
+    pub fn first_sent(&self, id: &RecordId) -> Option<EventId> {
+        match self.transactions.of_record(id) {
+            None if id.attempt > 1 => self.sent(&RecordId { attempt: 1, ..id.clone() }),
+            _ => self.sent(id),
+        }
+    }
+
+    /// True if any log has this attempt at a record at the end.
+    pub fn is_logged(&self, id: &RecordId) -> bool {
+        let records = self.logs.values().flat_map(|log| log.records);
+        self.logged.get_or_init(|| records.filter_map(|it| it.id.clone()).collect()).contains(id)
+    }
+
+    /// True if the record may have been written after its log was read back.
+    pub fn is_after_read_back(&self, acked: &Acked<'_>) -> bool {
+        acked.event > self.read_back
+            && self.logs.get(acked.partition).is_none_or(|log| acked.offset >= log.end)
+    }
+
+    /// True if `of` names the client, or a topic or partition to which it has sent.
+    pub fn writes_to(&self, client: &str, of: &str) -> bool {
+        client == of
+            || self.targets.iter().any(|(node, it)| ***node == *client && Self::is_of(it, of))
+    }
+
+    /// Returns the transaction of the record that a log has at the end.
+    pub fn transaction_at(
+        &self,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) -> Option<&Transaction<'a>> {
+        self.transactions.of_record(self.logs.get(partition)?.at(offset)?.id.as_ref()?)
+    }
+
+    /// Returns the last append to the producer's topic that may have been a record without an acknowledgement, and that is
+    /// not in the log any more. Records that were sent before it may have been in the log.
+    pub fn last_vanished_append(&self, producer: &str) -> Option<EventId> {
+        let topic = &self.history.setup.producers.get(producer)?.topic;
+        let partitions = self.incarnations.all().filter(|(it, _)| it.topic.0 == *topic);
+        let lasts = partitions.filter_map(|(partition, incarnation)| {
+            let acked = self.acked.iter().filter(|it| {
+                it.partition == partition
+                    && self.incarnations.at(partition, it.event).created() == incarnation.created()
+            });
+            let acked: HashSet<Offset> = acked.map(|it| it.offset).collect();
+            let log = self.logs.get(partition).filter(|_| !incarnation.is_deleted());
+            // Offsets that a later leader used again, for other records.
+            let mut taken = HashSet::default();
+            incarnation.appended.changes().iter().rev().find_map(|(event, _)| {
+                let batch = self.history.event(*event).kind.log()?.1.batch()?;
+                let is_gone = (batch.base.0..=batch.last.0).map(Offset).any(|offset| {
+                    let is_there = log.is_some_and(|log| {
+                        log.at(offset).is_some() || self.fates.is_marker(partition, offset)
+                    });
+                    !(is_there || acked.contains(&offset)) || !taken.insert(offset)
+                });
+                is_gone.then_some(*event)
+            })
+        });
+        lasts.max()
+    }
+
+    /// Returns the event by which retention deleted the record before `retention.ms` had passed since it was sent, or an
+    /// operator's request deleted more than it named.
+    pub fn early_deletion(&self, acked: &Acked<'_>) -> Option<EventId> {
+        let deleted = self.incarnations.at(acked.partition, acked.event).expiry_of(acked.offset)?;
+        let topic = self.history.setup.topics.get(&acked.partition.topic.0)?;
+        if let Some(before) = topic.deleted_before {
+            return (acked.offset >= before).then_some(deleted);
+        }
+        let kept = topic.retention?.as_nanos();
+        // An offset may have had another record before. With acks=0 the offset is not known.
+        let sent = self.sent(acked.record).filter(|sent| deleted > *sent)?;
+        let [sent, gone] = [sent, deleted].map(|id| self.history.event(id).at);
+        (acked.offset >= Offset(0) && u128::from(gone - sent) < kept).then_some(deleted)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use retrial_checker::{Trial, lost_records};
+use retrial_checker::Trial;
 use retrial_history::{
     ClientEvent, EventId, EventKind, Fate, Fates, FinalEvent, GroupSetup, LogChange, LoggedRecord,
     NodeName, Outcome, PartitionChange, ProgramEvent, TransactionResult,
@@ -78,7 +78,7 @@ pub(super) fn records(
     let history = &trial.history;
     let fates = Fates::of(history);
     let ledgers = Model::of(history).ledgers;
-    let lost = lost_records(history);
+    let lost = retrial_guarantees::logs::lost_records(&Model::of(history));
     let began = beginnings(history);
     if all.len() > most {
         let named = claims.iter().flat_map(|claim| &claim.violation.records);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use retrial_checker::{Index, Trial, TrialEnd, Verdict, check};
+use retrial_checker::{Judge, Trial, TrialEnd, Verdict};
 use retrial_history::{
     ClientEvent, EventKind, FaultKind, FinalEvent, LogChange, Loss, MachineEvent, PartitionChange,
     PositionReason, TrialEvent,
@@ -168,7 +168,7 @@ fn a_broker_that_is_stopped_gives_its_leaderships_away_and_starts_again_when_it_
     { after = "leave", wait = "1ms", do = "restart", node = "step:leave" },
 "#;
     let trial = passes(steps);
-    let accepted = check(&Index::of(&trial.history), Guarantee::WritesAccepted, "shop");
+    let accepted = Judge::of(&trial.history).check(Guarantee::WritesAccepted, "shop");
     assert!(matches!(accepted, Verdict::Holds { .. }), "{accepted:?}");
     let position = |wanted: &dyn Fn(&EventKind) -> bool| {
         let events = trial.history.events.iter();

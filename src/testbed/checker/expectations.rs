@@ -1,0 +1,183 @@
+//! Judges a plan's expectations by a history, and surveys all guarantees.
+
+use retrial_history::{History, TrialEvent};
+use retrial_invariants::{Broken, Invariants, Violation};
+use retrial_plan::{
+    Cause, Comparison, Expectation, ExpectedVerdict, Guarantee, Plan, RecordAt, Subject,
+};
+use retrial_types::SortedSet;
+
+use crate::facts;
+use crate::judge::{CLUSTER, Judge};
+use crate::verdict::{Verdict, records_of};
+
+/// The result of one expectation.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Judgement {
+    /// Index in the plan's expectations.
+    pub expectation: usize,
+    /// True if the verdict, the records, the count and the cause are as expected. Unknown is never met.
+    pub met: bool,
+    /// Set if the expectation is about a guarantee.
+    pub verdict: Option<Verdict>,
+    /// The result in one line of the report: `violated: orders-0@2, @3, @4`, `10`.
+    pub actual: String,
+}
+
+/// Returns one judgement for each expectation of the plan.
+pub fn judge(plan: &Plan, history: &History) -> Vec<Judgement> {
+    judge_all(plan, history).judgements
+}
+
+/// Everything that a trial is judged by.
+#[derive(Default)]
+pub struct Judged {
+    /// One per expectation of the plan.
+    pub judgements: Vec<Judgement>,
+    /// The first invariant that broke without an excuse.
+    pub broken: Option<Broken>,
+    /// The condition that never came, if the trial stood still for no reason.
+    pub hangs: Option<String>,
+}
+
+/// Judges the plan's expectations, the invariants, and whether the trial hung.
+pub fn judge_all(plan: &Plan, history: &History) -> Judged {
+    if plan.expectations.is_empty() && !has_stood_still(history) {
+        let broken = Invariants::of(history).broken();
+        return Judged { broken, ..Judged::default() };
+    }
+    let judge = Judge::of(history);
+    Judged {
+        judgements: expectations(plan, &judge),
+        broken: judge.invariants.broken(),
+        hangs: judge.invariants.hangs(&judge.model),
+    }
+}
+
+fn has_stood_still(history: &History) -> bool {
+    let mut events = history.events.iter();
+    events.any(|event| matches!(event.kind.trial(), Some(TrialEvent::StoodStill { .. })))
+}
+
+/// The verdict of a guarantee on a group, topic or producer, without an expectation.
+#[derive(Clone, PartialEq, Debug)]
+#[allow(missing_docs)]
+pub struct Finding {
+    pub guarantee: Guarantee,
+    pub of: String,
+    pub verdict: Verdict,
+    /// As in [`Judgement::actual`].
+    pub actual: String,
+}
+
+/// Returns the verdict of every guarantee on the plan's groups, readers, topics, producers and cluster, except where
+/// there was nothing to judge.
+pub fn survey(plan: &Plan, history: &History) -> Vec<Finding> {
+    let judge = Judge::of(history);
+    let mut findings = Vec::new();
+    for guarantee in Guarantee::ALL.iter().copied() {
+        // Each of these only combines or narrows others.
+        use Guarantee::{EffectExactlyOnce, ProcessedExactlyOnce, SurvivingRecordsProcessed};
+        if matches!(guarantee, ProcessedExactlyOnce | EffectExactlyOnce | SurvivingRecordsProcessed)
+        {
+            continue;
+        }
+        for of in subjects_of(plan, guarantee) {
+            let verdict = judge.check(guarantee, &of);
+            if !matches!(verdict, Verdict::Unknown { is_open: false, .. }) {
+                let actual = verdict.describe();
+                findings.push(Finding { guarantee, of, verdict, actual });
+            }
+        }
+    }
+    findings
+}
+
+/// Returns the names of all that the guarantee can be about in this plan.
+fn subjects_of(plan: &Plan, guarantee: Guarantee) -> Vec<String> {
+    match guarantee.subjects()[0] {
+        // Other groups are asked for the order of each key.
+        Subject::Group if guarantee == Guarantee::ProcessedInOrder => {
+            let shares = plan.groups.iter().filter(|(_, group)| group.share.is_some());
+            shares.map(|(name, _)| name.clone()).collect()
+        }
+        Subject::Group if guarantee.subjects().contains(&Subject::Reader) => {
+            // A reader that uses the offsets of a group does a part of the group's work.
+            let readers = plan.readers.iter().filter(|(_, reader)| {
+                reader.group_id.as_ref().is_none_or(|group| !plan.groups.contains_key(group))
+            });
+            plan.groups.keys().chain(readers.map(|(name, _)| name)).cloned().collect()
+        }
+        Subject::Group => plan.groups.keys().cloned().collect(),
+        Subject::Topic => plan.topics.keys().cloned().collect(),
+        Subject::Producer => plan.producers.keys().cloned().collect(),
+        _ => vec![CLUSTER.to_owned()],
+    }
+}
+
+fn expectations(plan: &Plan, judge: &Judge<'_>) -> Vec<Judgement> {
+    let all = plan.expectations.iter().enumerate();
+    let judgements = all.map(|(number, expectation)| match expectation {
+        Expectation::Guarantee {
+            guarantee, of, verdict, records, count, causes, except, ..
+        } => {
+            let seen = judge.check(*guarantee, of);
+            let met = match (&seen, verdict) {
+                (Verdict::Holds { .. }, ExpectedVerdict::Holds) => true,
+                (Verdict::Violated { violations }, ExpectedVerdict::Holds) => {
+                    violations.iter().all(|violation| {
+                        except
+                            .iter()
+                            .any(|it| judge.invariants.covers(&judge.model, *it, of, violation))
+                    })
+                }
+                (Verdict::Violated { violations }, ExpectedVerdict::Violated) => {
+                    concerns(violations, records.as_deref())
+                        && count.as_ref().is_none_or(|count| compare(count, concerned(violations)))
+                        && has_causes(violations, causes)
+                }
+                _ => false,
+            };
+            let actual = seen.describe();
+            Judgement { expectation: number, met, verdict: Some(seen), actual }
+        }
+        Expectation::Fact { fact, of, name, is, after, wait, .. } => {
+            let upto = after.as_deref().map(|step| facts::moment(plan, &judge.model, step, *wait));
+            let seen = match upto {
+                Some(None) => Err("the step did not fire".to_owned()),
+                upto => facts::measure(&judge.model, *fact, of, name.as_deref(), upto.flatten()),
+            };
+            let met = seen.as_ref().is_ok_and(|seen| compare(is, *seen));
+            let actual = seen.map_or_else(|unknown| unknown, |seen| seen.to_string());
+            Judgement { expectation: number, met, verdict: None, actual }
+        }
+    });
+    judgements.collect()
+}
+
+/// True if the violations concern exactly the wanted records, or if none are given.
+fn concerns(violations: &[Violation], wanted: Option<&[RecordAt]>) -> bool {
+    wanted.is_none_or(|wanted| records_of(violations) == wanted.iter().collect())
+}
+
+/// True if the violations have exactly the wanted causes, or if none are given.
+fn has_causes(violations: &[Violation], wanted: &[Cause]) -> bool {
+    let seen: SortedSet<Cause> = violations.iter().map(|violation| violation.cause).collect();
+    wanted.is_empty() || seen == wanted.iter().copied().collect()
+}
+
+/// Returns how many records the violations concern, or the number of violations if they concern none.
+fn concerned(violations: &[Violation]) -> i64 {
+    let records = records_of(violations).len();
+    i64::try_from(if records == 0 { violations.len() } else { records }).unwrap_or(i64::MAX)
+}
+
+fn compare(wanted: &Comparison, seen: i64) -> bool {
+    match wanted {
+        Comparison::Equal(value) => seen == *value,
+        Comparison::AtLeast(value) => seen >= *value,
+        Comparison::AtMost(value) => seen <= *value,
+        Comparison::MoreThan(value) => seen > *value,
+        Comparison::LessThan(value) => seen < *value,
+    }
+}

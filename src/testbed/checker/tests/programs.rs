@@ -1,0 +1,199 @@
+//! Tests verdicts and causes for real programs: several effects, retry topics, outputs, cut-offs and blind spots.
+
+use super::judge_stories;
+
+#[test]
+fn a_record_is_done_by_all_required_effects_or_by_an_alternative() {
+    judge_stories(EFFECTS);
+}
+
+#[test]
+fn what_cannot_be_known_is_unknown() {
+    judge_stories(UNKNOWN);
+}
+
+#[test]
+fn the_cause_is_the_first_thing_that_went_wrong() {
+    judge_stories(CAUSES);
+}
+
+const EFFECTS: &str = "
+    # two required effects, or a dead letter
+    is-a-program
+    has-effects
+    shop acks 0..1
+    billing/1 polls 0..1
+    billing/1 observes 0 0
+    billing/1 observes 1 0
+    billing/1 observes 2 1
+    billing/1 commits 2
+    log 0..1
+    = holds billing effect-exactly-once
+    * billing/1 observes 1 0 =>
+    = skipped-by-program billing effect-at-least-once 0@0
+    ! billing never applied orders-0@0: there is no topic
+    = holds billing effect-at-most-once
+    * billing/1 observes 1 0 => billing/1 observes 1 0; billing/1 observes 1 0
+    = repeated-by-program billing effect-at-most-once 0@0
+    * billing/1 observes 2 1 => billing/1 observes 2 0..1
+    = violated billing effect-at-most-once
+    * billing/1 observes 2 1 => billing/1 observes 0 1; billing/1 observes 2 1
+    = holds billing effect-exactly-once
+
+    # a record goes through a retry topic
+    is-a-program
+    has-keys
+    shop acks 0..2
+    billing/1 polls 0..2
+    billing/1 acks orders-1@0=billing/1#0
+    billing/1 forwards 0 billing/1#0
+    billing/1 processes 1..2
+    billing/1 commits 3
+    billing/1 polls orders-1@0
+    billing/1 processes orders-1@0
+    log 0..2 orders-1@0
+    = holds billing effect-exactly-once processed-exactly-once no-commit-passes-unprocessed
+    = retry-topic billing effects-in-key-order 0@0
+    * billing/1 processes orders-1@0 =>
+    = skipped-by-program billing effect-at-least-once 0@0
+    * billing/1 processes 1..2 => billing/1 processes 0..2
+    = repeated-by-program billing effect-at-most-once processed-at-most-once 1@0
+    * billing/1 acks orders-1@0=billing/1#0 => billing/1 sends billing/1#0
+    = violated billing no-commit-passes-unprocessed
+
+    # a record that is in the log twice is one piece of work
+    is-a-program
+    shop sends shop#0
+    shop retries orders-0
+    shop hears-of 1=shop#0
+    billing/1 polls 0..1
+    billing/1 processes 0
+    billing/1 commits 2
+    log 0..1
+    = holds billing effect-exactly-once no-commit-passes-unprocessed
+    * billing/1 processes 0 => billing/1 processes 0..1
+    = retry-duplicate billing effect-at-most-once 0@1
+
+    # workers finish records in another order
+    is-a-program
+    has-keys
+    shop acks 0..3
+    billing/1 polls 0..3
+    billing/1 processes 1 3 0 2
+    log 0..3
+    = holds billing effects-in-key-order
+    = parallel-workers billing processed-in-order 0@0 0@2
+    * processes 1 3 0 2 => processes 3 1 0 2
+    = parallel-workers billing effects-in-key-order 0@1
+    * processes 1 3 0 2 => processes 0..3 0..3
+    = holds billing effects-in-key-order";
+
+const UNKNOWN: &str = "
+    # the trial stops waiting
+    is-a-program
+    shop acks 0..1
+    billing/1 joins 1 orders-0
+    b1 admits m-1 billing/1
+    billing/1 polls 0..1
+    billing/1 processes 0
+    billing/1 is-cut-off it sleeps
+    log 0..1
+    = unknown billing processed-at-least-once effect-exactly-once lag-drains
+    ! unknown: the trial stopped waiting for billing/1: it sleeps. Raise `run.idle-timeout`
+    = holds billing processed-at-most-once
+    * billing/1 is-cut-off it sleeps =>
+    = violated billing processed-at-least-once lag-drains
+    * log 0..1 => log 0
+    = violated billing processed-at-least-once
+
+    # blind spots, and a set-up error
+    is-a-program
+    shop acks 0
+    billing/1 polls 0
+    billing/1 processes 0
+    log 0
+    = holds billing processed-exactly-once monotone-polls
+    * log 0 => billing/1 is-unsure effects; log 0
+    = unknown billing processed-exactly-once effect-at-most-once
+    = holds billing monotone-polls
+    * log 0 => billing/1 is-unsure positions; log 0
+    = unknown billing monotone-polls no-skip
+    = holds billing processed-exactly-once
+    * log 0 => billing/1 is-unsure positions; billing/1 polls 0; log 0
+    = rewound billing monotone-polls 0@0
+    * log 0 => shop is-unsure sends; log 0
+    = unknown orders no-duplicate-append partition-order
+    * billing/1 processes 0 => billing/1 is-misconfigured no such host
+    = unknown billing processed-at-least-once lag-drains
+
+    # a kill can hide printed lines
+    is-a-program
+    shop acks 0
+    billing/1 crashes
+    billing/1 polls 0
+    billing/1 processes 0
+    log 0
+    = holds billing effect-at-most-once
+    ! holds: 1 record checked under 1 client crash; effects are printed lines, and a kill can hide those still in a buffer";
+
+const CAUSES: &str = "
+    # a commit passes a record
+    is-a-program
+    shop acks 0..1
+    billing/1 polls 0..1
+    billing/1 processes 0
+    billing/1 commits 2
+    log 0..1
+    = skipped-by-program billing effect-at-least-once no-commit-passes-unprocessed 0@1
+    * billing/1 commits 2 => billing/1 commits 2; billing/1 crashes
+    = committed-before-processing billing effect-at-least-once 0@1
+    * billing/1 commits 2 => billing/1 crashes; billing/2 polls 1; billing/2 commits 2
+    = skipped-as-duplicate billing effect-at-least-once 0@1
+    - billing/1 received orders-0@1
+    - billing/1 crashed
+    - billing/2 received orders-0@1 again, and did not work on it
+    - billing/2 committed past orders-0@1
+
+    # an output does not count
+    is-a-program
+    produces
+    shop acks 0
+    billing/1 polls 0
+    billing/1 acks refunds-0@0=billing/1#0
+    billing/1 outputs 0 0 billing/1#0
+    billing/1 finishes 0
+    billing/1 commits 1
+    log 0 refunds-0@0
+    = holds billing effect-exactly-once
+    * log 0 refunds-0@0 => b1 loses-power; b1 recovers refunds-0@0; log 0 refunds-0@
+    = unflushed-power-loss billing effect-at-least-once processed-at-least-once 0@0
+    * billing/1 acks refunds-0@0=billing/1#0 => billing/1 sends billing/1#0; billing/1 is-refused refunds-0@billing/1#0 RecordTooLargeException
+    * log 0 refunds-0@0 => log 0
+    = record-too-large billing effect-at-least-once 0@0
+    * billing/1 polls 0 => billing/1 initialises app; billing/1 polls 0; billing/1 opens
+    * billing/1 commits 1 => billing/1 ends abort; billing/1 commits 1; b1 holds refunds-0 2 7@0 7@1:abort
+    = offsets-apart billing effect-at-least-once no-commit-passes-unprocessed 0@0
+
+    # a client hangs
+    is-a-program
+    billing/1 boots
+    b1 admits m-1 billing/1
+    billing/1 joins 1 orders-0
+    b1 removes billing/1
+    shop acks 0
+    log 0
+    = heartbeats-stopped billing lag-drains 0@0
+    * shop acks 0 => billing/1 joins 2 orders-0; shop acks 0
+    = unexplained billing lag-drains 0@0
+
+    # a client goes back by itself
+    is-a-program
+    shop acks 0
+    billing/1 starts 0 reset-to-earliest
+    billing/1 polls 0
+    billing/1 processes 0
+    billing/1 starts 0 seek
+    billing/1 polls 0
+    billing/1 processes 0
+    log 0
+    = rewound billing effect-at-most-once 0@0";

@@ -1,0 +1,255 @@
+//! Says why a log lost a record that was in it, or a coordinator a commit that it had accepted.
+//!
+//! A leader was elected that did not have the record, every disk with it was wiped, its bytes were damaged, or the log came
+//! back shorter after a power loss.
+
+use retrial_history::{
+    Event, EventId, FaultKind, GroupChange, LogChange, Loss as Stop, MachineEvent, NodeName,
+    TrialEvent,
+};
+use retrial_invariants::{
+    Evidence, Invariant, InvariantViolation, LostByElection, METADATA, Reason, Violation, at,
+    lost_by_election,
+};
+use retrial_model::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC, damage_before};
+use retrial_plan::Cause;
+use retrial_types::{Offset, TopicPartition};
+
+use super::words::{reason, said, shown};
+use crate::case::Case;
+
+/// The loss of a record.
+pub(crate) struct Loss {
+    pub reason: Reason,
+    /// The event after which the record was gone. Records that were lost by the same one share their evidence.
+    pub by: Option<EventId>,
+}
+
+/// Returns why the record is gone that was at the offset at `since`.
+pub(crate) fn why_lost(
+    case: &Case<'_>,
+    partition: &TopicPartition,
+    offset: Offset,
+    since: EventId,
+) -> Loss {
+    let replicas = case.invariants.replicas.partition(partition);
+    let election = replicas.and_then(|replicas| lost_by_election(replicas, offset, since));
+    if let Some(LostByElection { cause, election, why }) = election {
+        // The new leader may have had the record, and lost it to damage.
+        let leader = &case.history.event(election).node;
+        let damage = cut_short(case, partition, offset, since).filter(|loss| {
+            let is_own =
+                loss.by.is_some_and(|by| by < election && case.history.event(by).node == *leader);
+            is_own && loss.reason.cause == Cause::DamagedLog
+        });
+        return damage.unwrap_or(Loss { reason: Reason::new(cause, why), by: Some(election) });
+    }
+    wiped(case, partition, since)
+        .or_else(|| cut_short(case, partition, offset, since))
+        .unwrap_or_else(|| Loss { reason: Cause::Unexplained.into(), by: None })
+}
+
+/// Returns the last wipe, if every disk with a replica was wiped after `since`.
+pub(crate) fn wiped(case: &Case<'_>, partition: &TopicPartition, since: EventId) -> Option<Loss> {
+    let wipes = case.wipes(partition, since)?;
+    let last = wipes.iter().max().copied()?;
+    let why = wipes.into_iter().map(|wipe| {
+        Evidence::new(wipe, format!("{}'s disk was wiped", case.history.event(wipe).node))
+    });
+    Some(Loss { reason: Reason::new(Cause::WipedDisk, why), by: Some(last) })
+}
+
+/// Returns the damage to the record's bytes, or the recovery after which the log ended before it, with the reason for that.
+fn cut_short(
+    case: &Case<'_>,
+    partition: &TopicPartition,
+    offset: Offset,
+    since: EventId,
+) -> Option<Loss> {
+    let recoveries = case.recoveries.get(partition).map_or(&[][..], |all| all);
+    let later = &recoveries[recoveries.partition_point(|(id, _)| *id <= since)..];
+    let Some((recovery, end)) = later.iter().copied().find(|(_, end)| *end <= offset) else {
+        let damage = damage_before(case, partition, offset, None)?;
+        return Some(Loss { reason: reason(case, Cause::DamagedLog, damage), by: Some(damage.id) });
+    };
+    let node = &case.history.event(recovery).node;
+    let mut why = Vec::new();
+    let lie = case.fault_on(node, FaultKind::LyingDisk, EventId::default());
+    let power = power_loss_between(case, node, since, recovery);
+    if let Some(power) = power {
+        why.push(Evidence::new(power, format!("{node} lost power")));
+    }
+    if let Some(lie) = lie {
+        let says = format!("{node}'s disk began to say it had synced when it had not");
+        why.push(Evidence::new(lie, says));
+    }
+    let damage = damage_before(case, partition, offset, Some(node)).filter(|_| power.is_none());
+    why.extend(damage.map(|event| Evidence::new(event.id, said(case, event))));
+    let says = format!("{node} came back with {partition} ending at {end}");
+    why.push(Evidence::new(recovery, says));
+    let cause = match (lie, power, damage) {
+        (Some(_), ..) => Cause::LyingDisk,
+        (None, Some(_), _) => Cause::UnflushedPowerLoss,
+        (None, None, Some(_)) => Cause::DamagedLog,
+        (None, None, None) => Cause::Unexplained,
+    };
+    Some(Loss { reason: Reason::new(cause, why), by: Some(recovery) })
+}
+
+/// Returns why a record disappeared that somebody had read, or was told about. A replica may have shown it before it was
+/// committed.
+pub(crate) fn why_vanished(
+    case: &Case<'_>,
+    partition: &TopicPartition,
+    offset: Offset,
+    since: EventId,
+) -> Reason {
+    let shown = case.invariants.replicas.violations().iter().find(
+        |InvariantViolation { invariant, violation, .. }| {
+            *invariant == Invariant::ReplicasAgree
+                && violation.cause == Cause::ShownBeforeTruncation
+                && violation.records.contains(&at(partition, offset))
+                && violation.why.iter().any(|evidence| evidence.event <= since)
+        },
+    );
+    match shown {
+        Some(InvariantViolation { violation, .. }) => {
+            Reason::new(violation.cause, violation.why.clone())
+        }
+        None => why_lost(case, partition, offset, since).reason,
+    }
+}
+
+/// Returns why a group's coordinator did not know a commit any more that it had accepted.
+pub(crate) fn why_commit_lost(
+    case: &Case<'_>,
+    group: &str,
+    partition: &TopicPartition,
+    accepted: EventId,
+    then: EventId,
+) -> Reason {
+    let loss = loss_of_commit(case, group, partition, accepted, then);
+    loss.map_or(Cause::Unexplained.into(), |(cause, event)| reason(case, cause, event))
+}
+
+/// Returns the event by which a coordinator lost a commit: it deleted it, its log lost it, or its power failed.
+pub(super) fn loss_of_commit<'a>(
+    case: &Case<'a>,
+    group: &str,
+    partition: &TopicPartition,
+    accepted: EventId,
+    then: EventId,
+) -> Option<(Cause, &'a Event)> {
+    // The member learns of it later.
+    let until = &case.history.events[..=accepted.0 as usize];
+    let commit = until.iter().rev().find(
+        |event| matches!(event.kind.group(), Some((of, GroupChange::OffsetsCommitted { .. })) if **of == *group),
+    )?;
+    let accepted = commit.id;
+    let coordinator = &commit.node;
+    let between = &case.history.events[accepted.0 as usize..then.0 as usize];
+    let deleted = between.iter().find(|event| {
+        matches!(event.kind.group(), Some((of, GroupChange::OffsetsRemoved { partitions }))
+            if **of == *group && partitions.contains(partition))
+    });
+    if let Some(deleted) = deleted {
+        let steps = case.history.setup.groups.get(group).map_or(&[][..], |it| &it.deleted_by);
+        let is_ordered = between.iter().take_while(|event| event.id < deleted.id).any(|event| {
+            matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if steps.contains(step))
+        });
+        return Some((
+            if is_ordered { Cause::OffsetsReset } else { Cause::OffsetsExpired },
+            deleted,
+        ));
+    }
+    let kept = record_of_commit(case, coordinator, accepted);
+    let loss = kept.map(|(partition, at)| why_lost(case, partition, at, accepted));
+    match loss {
+        Some(Loss { reason, by: Some(by) })
+            if by < then
+                && !matches!(reason.cause, Cause::Unexplained | Cause::UnflushedPowerLoss) =>
+        {
+            Some((reason.cause, case.history.event(by)))
+        }
+        _ => {
+            let power = between.iter().find(|event| {
+                matches!(event.kind.machine(), Some(MachineEvent::Stopped { loss: Stop::Power }))
+                    && event.node == *coordinator
+            });
+            power.map(|power| (Cause::UnflushedPowerLoss, power))
+        }
+    }
+}
+
+/// Returns the partition and the offset in which the coordinator keeps a commit: the last that it appended before it
+/// accepted the commit.
+fn record_of_commit<'a>(
+    case: &Case<'a>,
+    coordinator: &NodeName,
+    accepted: EventId,
+) -> Option<(&'a TopicPartition, Offset)> {
+    let before = case.history.events[..accepted.0 as usize].iter().rev();
+    let mut own = before.filter(|event| event.node == *coordinator);
+    own.find_map(|event| match event.kind.log() {
+        Some((partition, LogChange::Appended { base_offset, .. }))
+            if partition.topic.as_str() == OFFSETS_TOPIC =>
+        {
+            Some((partition, *base_offset))
+        }
+        _ => None,
+    })
+}
+
+/// Gives a violation without a cause an earlier loss of committed records: in the metadata, in its own partition, or in the
+/// topic of a coordinator. The lost record may be a marker or a decision, of which the history has no other trace.
+pub(crate) fn or_earlier_loss(case: &Case<'_>, violation: Violation) -> Violation {
+    if violation.cause != Cause::Unexplained {
+        return violation;
+    }
+    let breaches = case.invariants.replicas.violations().iter();
+    let mut losses = breaches.filter(|breach| breach.invariant == Invariant::CommittedStays);
+    let found = losses.find_map(|loss| {
+        let evidence = loss.violation.why.last()?;
+        let is_earlier = violation.why.iter().any(|it| it.event > evidence.event);
+        let first = loss.violation.records.first()?.offset;
+        let mut own = violation.records.iter().filter(|it| it.partition == loss.partition);
+        let is_related = match loss.partition.topic.as_str() {
+            METADATA => return is_earlier.then(|| (Cause::MetadataLost, evidence.clone())),
+            internal if internal.starts_with("__") => is_earlier,
+            _ => own.any(|record| record.offset >= first),
+        };
+        (is_related && loss.exemption.is_some()).then(|| (loss.violation.cause, evidence.clone()))
+    });
+    match found {
+        Some((cause, evidence)) => Violation { cause, ..violation }.with([evidence]),
+        None => violation,
+    }
+}
+
+/// Returns the power loss by which the coordinators forgot a transactional producer, if it came after the producer had its
+/// identity and before `then`.
+pub(super) fn loss_of_identity(
+    case: &Case<'_>,
+    producer: &NodeName,
+    then: EventId,
+) -> Option<(Cause, Evidence)> {
+    let mut initialised = case.transactions.initialised.iter().rev();
+    let (since, ..) = initialised.find(|(event, by, _)| *event < then && *by == producer)?;
+    let state = TopicPartition::new(TRANSACTIONS_TOPIC, 0);
+    let replicas = case.incarnations.at(&state, then).replicas().iter();
+    let losses: Option<Vec<EventId>> =
+        replicas.map(|node| power_loss_between(case, node, *since, then)).collect();
+    let last = case.history.event(losses?.into_iter().max()?);
+    Some((Cause::UnflushedPowerLoss, shown(case, last)))
+}
+
+/// Returns the last time between `from` and `to` that the machine lost power.
+fn power_loss_between(
+    case: &Case<'_>,
+    node: &NodeName,
+    from: EventId,
+    to: EventId,
+) -> Option<EventId> {
+    let last = case.stops(node).rfind(|(id, stop)| *stop == Stop::Power && *id > from && *id < to);
+    last.map(|(id, _)| id)
+}

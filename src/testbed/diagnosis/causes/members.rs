@@ -1,0 +1,85 @@
+//! Says how a member holds its group up, although the member does nothing any more.
+
+use retrial_history::{Event, GroupChange, MachineEvent, RemovalReason};
+use retrial_invariants::{Evidence, Reason};
+use retrial_model::MachineState;
+use retrial_plan::Cause;
+use retrial_types::SortedMap;
+
+use super::words::shown;
+use crate::case::Case;
+
+/// Checks whether a member died before its first assignment, and was never removed.
+pub(super) fn dead_member(case: &Case<'_>, group: &str) -> Option<Reason> {
+    let statics = &case.history.setup.groups.get(group)?.instance_ids;
+    // By member id: the machines of those that wait for their first assignment, and the ends of those that died.
+    let mut joining: SortedMap<&str, &str> = SortedMap::new();
+    let mut dead: SortedMap<&str, &Event> = SortedMap::new();
+    for event in &case.history.events {
+        match event.kind.group().filter(|(named, _)| ***named == *group).map(|(_, change)| change) {
+            // A static member that comes back takes the place of its former id.
+            Some(GroupChange::MemberJoined { member, client }) if !statics.contains_key(client) => {
+                joining.insert(member, client);
+            }
+            Some(GroupChange::MemberLeft { member, .. }) => {
+                joining.remove(&**member);
+                dead.remove(&**member);
+            }
+            Some(GroupChange::Generation { .. }) => joining.clear(),
+            Some(GroupChange::Loaded { .. }) => {
+                joining.clear();
+                dead.clear();
+            }
+            _ => {}
+        }
+        if let Some(MachineEvent::Stopped { .. }) = event.kind.machine() {
+            for (member, _) in joining.iter().filter(|(_, client)| ***client == *event.node) {
+                dead.entry(member).or_insert(event);
+            }
+        }
+    }
+    let died = dead.values().min_by_key(|event| event.id)?;
+    let says = format!("{} ended while it was joining, and stayed a member", died.node);
+    Some(Reason::new(Cause::DeadMemberKept, [Evidence::new(died.id, says)]))
+}
+
+/// Checks whether a static member has stopped, and its session is not over at the end. It keeps its partitions for so long.
+pub(super) fn absent_static_member(case: &Case<'_>, group: &str) -> Option<Reason> {
+    let history = case.history;
+    let statics = history.setup.groups.get(group)?.instance_ids.keys();
+    let mut absent = statics.filter(|member| !case.is_running(member));
+    let (stop, _) = absent.find_map(|member| case.stops(member).next_back())?;
+    let stop = history.event(stop);
+    let is_kept =
+        u128::from(history.events.last()?.at - stop.at) < history.setup.longest_session.as_nanos();
+    let says = format!("{} stopped, and stays a static member until its session ends", stop.node);
+    is_kept.then(|| Reason::new(Cause::DeadMemberKept, [Evidence::new(stop.id, says)]))
+}
+
+/// Checks whether a coordinator removed a running program for its missing heartbeats, and the program never joined again.
+pub(super) fn silent_member(case: &Case<'_>, group: &str) -> Option<Reason> {
+    let log = case.group(group);
+    log.decisions.iter().rev().find_map(|removal| {
+        let GroupChange::MemberLeft { client, reason: RemovalReason::SessionTimeout, .. } =
+            case.decided(removal, group)?
+        else {
+            return None;
+        };
+        let joined = log.joins.iter().rfind(|join| join.event.node == *client)?.event;
+        let is_silent = case.is_program(client)
+            && joined.id < removal.id
+            && case.stop_after(client, joined.id).is_none()
+            && case.machines.get(client)?.now() == Some(&MachineState::Up)
+            && !log.withdrawals.iter().any(|it| it.node == *client && it.id > joined.id);
+        let says = format!(
+            "{} removed {client}, which runs but sends no heartbeats, and never joins again",
+            removal.node
+        );
+        is_silent.then(|| {
+            Reason::new(
+                Cause::HeartbeatsStopped,
+                [shown(case, joined), Evidence::new(removal.id, says)],
+            )
+        })
+    })
+}

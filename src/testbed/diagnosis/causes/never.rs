@@ -1,0 +1,333 @@
+//! Says why a group never did a record that it was owed.
+//!
+//! Something passed the record over: a commit behind it, a start at the end of the log, or the record's deletion. The first
+//! of them counts. If there is none, the record is still before the group, and `behind` knows why the group does not get
+//! there.
+
+use retrial_guarantees::{Required, Survival};
+use retrial_history::{ClientEvent, Event, EventId, EventKind, PositionReason, ProgramEvent};
+use retrial_invariants::{Evidence, LostByElection, Reason, lost_by_election};
+use retrial_model::{Acked, Commit, Entry, Incarnation, first_after};
+use retrial_plan::Cause;
+use retrial_types::{Offset, TopicPartition};
+
+use super::lost::why_lost;
+use super::transactions::{why_it_is_aborted, why_without_effect};
+use crate::case::Case;
+
+/// The events that explain why a record was never done. Records with equal ones share a chain.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub(crate) struct Missed<'a> {
+    /// `None` if nothing passed the record over.
+    pub cause: Option<Cause>,
+    /// The poll from whose batch it was lost.
+    pub delivered: Option<EventId>,
+    /// The commit, position or deletion that passed it.
+    pub passed: Option<EventId>,
+    /// The member that made that commit or position.
+    pub by: Option<&'a str>,
+    /// True if the commit covered another record at this offset, which the log has lost since.
+    pub replaced: bool,
+}
+
+const END: EventId = EventId(u32::MAX);
+
+/// Returns why the group never did the record. The second value is the handler's failure, the hand-off to a worker, or the
+/// end of the transaction, if that is the cause.
+pub(crate) fn why_never<'a>(
+    case: &Case<'a>,
+    group: &str,
+    required: Required<'a>,
+    entry: Option<&Entry>,
+) -> (Missed<'a>, Option<EventId>) {
+    let place = (required.acked.partition, required.acked.offset);
+    let incarnation = case.incarnations.at(required.acked.partition, required.acked.event);
+    let commit = commit_past(case, group, place, incarnation, entry);
+    let passed = commit.map(|commit| commit.event);
+    let by = commit.map(|commit| commit.member);
+    let delivered = entry.and_then(|entry| in_hand(entry, passed));
+    let missed = Missed { cause: None, delivered, passed, by, replaced: false };
+    let reset = lost_by_reset(case, group, place, incarnation, delivered, passed);
+    let earlier = [passed, reset.map(|event| event.id)].into_iter().flatten().min();
+    if let Some(deleted) =
+        required.deleted().filter(|event| earlier.is_none_or(|other| *event < other))
+    {
+        let cause = Some(Cause::DeletedBeforeRead);
+        return (Missed { cause, passed: Some(deleted), by: None, ..missed }, None);
+    }
+    if let Some(reset) = reset {
+        let cause = Some(Cause::ResetToLatest);
+        let by = Some(&*reset.node);
+        return (Missed { cause, passed: Some(reset.id), by, ..missed }, None);
+    }
+    let dropped = match (delivered, &commit) {
+        (Some(delivered), _) => why_undone(case, group, place, delivered, commit.as_ref()),
+        (None, Some(commit)) => {
+            let lost = lost_before(case, required.acked, commit.event);
+            if let Some(lost) = lost.or_else(|| lost_in_place(case, group, place, commit.event)) {
+                return (Missed { cause: Some(lost.cause), replaced: true, ..missed }, None);
+            }
+            Some((why_passed_unread(case, group, place.0, commit), None))
+        }
+        (None, None) => None,
+    };
+    let cause = dropped.map(|(cause, _)| cause);
+    (Missed { cause, ..missed }, dropped.and_then(|(_, event)| event))
+}
+
+/// Returns how Kafka lost a record, unless a member had received it before and a commit has passed it.
+pub(crate) fn why_lost_first(
+    case: &Case<'_>,
+    required: Required<'_>,
+    missed: &Missed<'_>,
+) -> Option<Reason> {
+    if required.survival != Survival::Lost || (missed.delivered.is_some() && missed.cause.is_some())
+    {
+        return None;
+    }
+    let Acked { record, partition, offset, event } = *required.acked;
+    let Reason { cause, why } = match case.transactions.of_record(record) {
+        Some(transaction) if case.is_in_log(required.acked) => why_it_is_aborted(case, transaction),
+        _ => why_lost(case, partition, offset, event).reason,
+    };
+    let acked = Evidence::new(event, format!("{record} was acked at {partition}@{offset}"));
+    Some(Reason::new(cause, why.into_iter().chain([acked])))
+}
+
+/// Returns why a record that a member had received was not done, given the commit that passed it.
+fn why_undone(
+    case: &Case<'_>,
+    group: &str,
+    place: (&TopicPartition, Offset),
+    delivered: EventId,
+    commit: Option<&Commit<'_>>,
+) -> Option<(Cause, Option<EventId>)> {
+    let passed = commit.map(|commit| commit.event);
+    let without_effect = why_without_effect(case, place, delivered, passed);
+    without_effect
+        .map(|(cause, event)| (cause, Some(event)))
+        .or_else(|| why_dropped(case, group, place, delivered, commit))
+}
+
+/// Returns the reset by which the group lost the record: it came before the commit that passed the record. A member that
+/// had received the record before had neither done nor dropped it.
+fn lost_by_reset<'a>(
+    case: &Case<'a>,
+    group: &str,
+    place: (&TopicPartition, Offset),
+    incarnation: &Incarnation,
+    delivered: Option<EventId>,
+    passed: Option<EventId>,
+) -> Option<&'a Event> {
+    let reset = reset_past(case, group, place, incarnation, delivered.unwrap_or_default())?;
+    if passed.is_some_and(|passed| passed <= reset.id) {
+        return None;
+    }
+    match delivered {
+        Some(delivered) if why_undone(case, group, place, delivered, None).is_some() => None,
+        _ => Some(reset),
+    }
+}
+
+/// Returns how the log lost the record that a commit had covered, if this one was sent later and took its offset.
+pub(crate) fn lost_before(
+    case: &Case<'_>,
+    acked: &Acked<'_>,
+    commit: EventId,
+) -> Option<LostByElection> {
+    case.sent(acked.record).filter(|sent| *sent > commit)?;
+    lost_by_election(case.invariants.replicas.partition(acked.partition)?, acked.offset, commit)
+}
+
+/// Returns how the log lost another record that the group had received at this offset before `passed`.
+///
+/// After two unclean elections in turn the first leader's records are back. KIP-320 does not take a consumer back to them:
+/// the leader answers with the end of an earlier epoch than that of the position, and the consumer compares only offsets.
+fn lost_in_place(
+    case: &Case<'_>,
+    group: &str,
+    (partition, offset): (&TopicPartition, Offset),
+    passed: EventId,
+) -> Option<LostByElection> {
+    let created = case.incarnations.at(partition, passed).created();
+    let entries = case.ledgers.group(group)?.get(partition)?.get(&offset)?;
+    let polls = entries.iter().flat_map(|entry| &entry.delivered);
+    let poll = polls.filter(|poll| (created..passed).contains(*poll)).max()?;
+    lost_by_election(case.invariants.replicas.partition(partition)?, offset, *poll)
+}
+
+/// Returns why a commit passed a record that was not done yet. `delivered` is the last poll before it that returned the
+/// record.
+pub(super) fn why_passed(
+    case: &Case<'_>,
+    group: &str,
+    place: (&TopicPartition, Offset),
+    delivered: Option<EventId>,
+    commit: &Commit<'_>,
+) -> Cause {
+    let incarnation = case.incarnations.last(place.0);
+    let passed = Some(commit.event);
+    if lost_by_reset(case, group, place, incarnation, delivered, passed).is_some() {
+        return Cause::ResetToLatest;
+    }
+    let Some(delivered) = delivered else {
+        let lost = lost_in_place(case, group, place, commit.event);
+        return lost.map_or_else(|| why_passed_unread(case, group, place.0, commit), |it| it.cause);
+    };
+    let dropped = why_dropped(case, group, place, delivered, Some(commit));
+    dropped.map_or(Cause::Unexplained, |(cause, _)| cause)
+}
+
+/// Returns why a member began behind a record that the group had not received.
+pub(crate) fn why_begun_behind(
+    case: &Case<'_>,
+    group: &str,
+    required: Required<'_>,
+    position: (&Event, Offset, PositionReason),
+) -> Cause {
+    let (event, start, why) = position;
+    if required.deleted().is_some_and(|deleted| deleted < event.id) {
+        return Cause::DeletedBeforeRead;
+    }
+    if why == PositionReason::ResetToLatest {
+        return Cause::ResetToLatest;
+    }
+    let incarnation = case.incarnations.at(required.acked.partition, required.acked.event);
+    let mut commits = case.commits_in(group, required.acked.partition, incarnation);
+    let set = commits.find(|commit| commit.upto == start && commit.event < event.id);
+    let lost = set.and_then(|it| lost_before(case, required.acked, it.event));
+    let place = (required.acked.partition, required.acked.offset);
+    match (set, lost.or_else(|| lost_in_place(case, group, place, event.id))) {
+        (_, Some(lost)) => lost.cause,
+        (Some(set), None) => match why_passed_unread(case, group, required.acked.partition, set) {
+            Cause::CommittedBeforeProcessing => Cause::Unexplained,
+            cause => cause,
+        },
+        (None, None) => Cause::Unexplained,
+    }
+}
+
+/// Returns why a commit passed a record that no member had received.
+fn why_passed_unread(
+    case: &Case<'_>,
+    group: &str,
+    partition: &TopicPartition,
+    commit: &Commit<'_>,
+) -> Cause {
+    let incarnation = case.incarnations.at(partition, commit.event);
+    let mut positions = case.positions_in(group, partition, incarnation);
+    let has_begun = positions.any(|it| it.id < commit.event && *it.node == *commit.member);
+    match case.is_member(group, commit.member) {
+        false => Cause::OffsetsReset,
+        // The member still had its position in the topic before.
+        true if case.incarnations.is_again(partition, incarnation) && !has_begun => {
+            Cause::TopicDeleted
+        }
+        true => Cause::CommittedBeforeProcessing,
+    }
+}
+
+/// Returns why a record that a member had received was dropped, given the commit that passed it. `None` if it was not: the
+/// member still has it, or has to read it again.
+fn why_dropped(
+    case: &Case<'_>,
+    group: &str,
+    (partition, offset): (&TopicPartition, Offset),
+    delivered: EventId,
+    commit: Option<&Commit<'_>>,
+) -> Option<(Cause, Option<EventId>)> {
+    if commit.is_some_and(|commit| !case.is_member(group, commit.member)) {
+        return Some((Cause::OffsetsReset, None));
+    }
+    let key = (group, partition, offset);
+    if let Some(handed) = case.handed_off.get(&key).filter(|id| **id > delivered) {
+        return Some((Cause::HandedOff, Some(*handed)));
+    }
+    let own = case.failed.get(&key).copied().filter(|id| *id > delivered);
+    let passed = commit.map(|commit| commit.event);
+    if let Some(failure) = dropping_failure(case, delivered, own, passed) {
+        let doings = &case.doings[&*case.history.event(failure).node];
+        let went_on = [&doings.polls, &doings.begun].into_iter().any(|events| {
+            first_after(events, failure).is_some_and(|id| id < passed.unwrap_or(END))
+        });
+        let closed = commit.is_some_and(|commit| commit.closing) && !went_on;
+        let cause = if closed { Cause::ClosedAfterError } else { Cause::SkippedAfterError };
+        return Some((cause, Some(failure)));
+    }
+    passed.map(|_| (Cause::CommittedBeforeProcessing, None))
+}
+
+/// Returns the handler's failure after which the loop dropped the record. It is the record's own, or one of its batch
+/// after which no other record of the batch was begun.
+fn dropping_failure(
+    case: &Case<'_>,
+    delivered: EventId,
+    own: Option<EventId>,
+    passed: Option<EventId>,
+) -> Option<EventId> {
+    let node = &case.history.event(delivered).node;
+    let doings = case.doings.get(&**node)?;
+    let failure = own.or_else(|| first_after(&doings.failures, delivered))?;
+    let stop = case.stop_after(node, failure).unwrap_or(END);
+    let next_poll = first_after(&doings.polls, failure).unwrap_or(END);
+    let next_begun = first_after(&doings.begun, failure).unwrap_or(END);
+    let polls_on = next_poll < stop;
+    if own.is_some() {
+        let goes_on = next_begun < stop && !is_same_record(case, failure, next_begun);
+        // A commit made before the failure had already passed the record, unless the loop continued.
+        let is_first = passed.is_some_and(|passed| failure < passed);
+        return (is_first || polls_on || goes_on).then_some(failure);
+    }
+    let of_batch = first_after(&doings.polls, delivered).unwrap_or(END) >= failure;
+    let end = passed.unwrap_or(END);
+    let is_dropped = of_batch && failure < end && next_begun >= next_poll.min(end);
+    (is_dropped && (passed.is_some() || polls_on)).then_some(failure)
+}
+
+/// True if the handler began the record again on which it had failed.
+fn is_same_record(case: &Case<'_>, failure: EventId, begun: EventId) -> bool {
+    match (&case.history.event(failure).kind, &case.history.event(begun).kind) {
+        (
+            EventKind::Program(ProgramEvent::ProcessingFailed { partition, offset, .. }),
+            EventKind::Program(ProgramEvent::Processing { partition: next, offset: begun, .. }),
+        ) => partition == next && offset == begun,
+        _ => false,
+    }
+}
+
+/// Returns the last delivery of the record before the commit.
+fn in_hand(entry: &Entry, passed: Option<EventId>) -> Option<EventId> {
+    let mut deliveries = entry.delivered.iter().rev().copied();
+    deliveries.find(|delivered| passed.is_none_or(|commit| *delivered < commit))
+}
+
+/// Returns the group's first commit that covers the record, after its delivery if there was one.
+fn commit_past<'a>(
+    case: &Case<'a>,
+    group: &str,
+    (partition, offset): (&TopicPartition, Offset),
+    incarnation: &Incarnation,
+    entry: Option<&Entry>,
+) -> Option<Commit<'a>> {
+    let from = entry.and_then(|entry| entry.delivered.first().copied()).unwrap_or_default();
+    let mut commits = case.commits_in(group, partition, incarnation);
+    commits.find(|commit| commit.event >= from && commit.upto > offset).copied()
+}
+
+/// Returns the first time after `since` that a member reset its position to the log's end and so passed the record.
+pub(super) fn reset_past<'a>(
+    case: &Case<'a>,
+    group: &str,
+    (partition, passed): (&TopicPartition, Offset),
+    incarnation: &Incarnation,
+    since: EventId,
+) -> Option<&'a Event> {
+    let mut later =
+        case.positions_in(group, partition, incarnation).filter(|event| event.id > since);
+    later.find(|event| match event.kind.client() {
+        Some(ClientEvent::PositionSet { offset, why, .. }) => {
+            *why == PositionReason::ResetToLatest && *offset > passed
+        }
+        _ => false,
+    })
+}

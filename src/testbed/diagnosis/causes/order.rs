@@ -1,0 +1,54 @@
+//! Says why a log has two copies of a record, or has it behind one that was sent later.
+
+use retrial_history::{ClientEvent, Event, RecordId};
+use retrial_invariants::{Evidence, Reason};
+use retrial_plan::Cause;
+use retrial_types::TopicPartition;
+
+use crate::case::Case;
+
+/// Returns why the log, or a group's sink, has both of these attempts at a record. Equal ones are one attempt.
+pub(crate) fn why_doubled(
+    case: &Case<'_>,
+    [one, other]: [&RecordId; 2],
+    retry: Option<&Event>,
+) -> Reason {
+    if one != other {
+        let sent = [one, other].into_iter().filter_map(|id| {
+            let says = format!("the application sent the record, as {id}");
+            Some(Evidence::new(case.sent(id)?, says))
+        });
+        return Reason::new(Cause::Resent, sent);
+    }
+    let sent = case.sent(one).map(|sent| Evidence::new(sent, format!("{one} was sent, once")));
+    let retry = retry.and_then(|event| match event.kind.client() {
+        Some(ClientEvent::BatchRetried { error, .. }) => {
+            let says = format!("{} sent its batch again after {error}", event.node);
+            Some(Evidence::new(event.id, says))
+        }
+        _ => None,
+    });
+    let cause = if retry.is_some() { Cause::RetryDuplicate } else { Cause::Unexplained };
+    Reason::new(cause, sent.into_iter().chain(retry))
+}
+
+/// Returns why a record is behind one that was sent later, with the retry or the end of its process if there was one.
+pub(crate) fn why_out_of_order<'a>(
+    case: &Case<'a>,
+    partition: &TopicPartition,
+    record: &RecordId,
+    before: &RecordId,
+) -> (Cause, Option<&'a Event>) {
+    if record.attempt > 1 && case.sent(record) > case.sent(before) {
+        return (Cause::Resent, None);
+    }
+    let retry = case.retry_of(record, partition);
+    if retry.is_some() {
+        return (Cause::RetryReorder, retry);
+    }
+    let stop = case.sent(record).and_then(|sent| case.stop_after(&record.producer, sent));
+    match stop.filter(|stop| Some(*stop) < case.sent(before)) {
+        Some(stop) => (Cause::OvertakenAfterRestart, Some(case.history.event(stop))),
+        None => (Cause::Unexplained, None),
+    }
+}

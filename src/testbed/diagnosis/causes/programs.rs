@@ -1,0 +1,219 @@
+//! Finds causes that lie in a real program. Its inner state is hidden, so they rest on what it received, sent and showed.
+
+use retrial_guarantees::{CopyRepeated, DoneOutOfOrder, Place};
+use retrial_history::{Event, EventId, Fate, RecordId};
+use retrial_invariants::{Evidence, Reason, at};
+use retrial_model::{Commit, END, Entry, Promise, Transaction};
+use retrial_plan::{Cause, EffectKind};
+
+use super::again::{Doing, Repetition, why_again};
+use super::refused::{cut_off, each_given_up, why_given_up, why_never_sent};
+use super::words::{said_stopped, shown};
+use super::{
+    lost::why_lost,
+    never::{Missed, why_passed},
+    order::why_doubled,
+    transactions::why_it_is_aborted,
+};
+use crate::case::Case;
+
+/// Returns why a record is not done although the group sent an output for it: that was lost, aborted or never accepted.
+pub(crate) fn why_output_missing(
+    case: &Case<'_>,
+    group: &str,
+    entry: &Entry,
+    commit: Option<EventId>,
+) -> Option<Reason> {
+    let output = entry.outputs.iter().rfind(|output| !counts(case, output))?;
+    let sent = case.history.event(case.sent(output)?);
+    let transaction = case.transactions.of_record(output);
+    let lost = case.ack_of(output).filter(|acked| acked.offset.0 >= 0 && !case.is_in_log(acked));
+    let mut reason = match (lost, transaction) {
+        (Some(acked), _) if !case.transactions.may_be_aborted(output) => {
+            let mut reason = why_lost(case, acked.partition, acked.offset, acked.event).reason;
+            let says = format!("{output} was acked at {}", at(acked.partition, acked.offset));
+            reason.why.push(Evidence::new(acked.event, says));
+            reason
+        }
+        // Without a commit the record comes again, so the group's standstill is the cause.
+        _ if !case.runs_programs(group) || commit.is_none() => return None,
+        (_, Some(transaction)) => why_aborted(case, group, transaction, commit?),
+        (_, None) => why_unaccepted(case, output, sent)?,
+    };
+    reason.why.push(Evidence::new(sent.id, format!("{} sent its output, {output}", sent.node)));
+    reason
+        .why
+        .extend(commit.map(|commit| Evidence::new(commit, format!("{group} committed past it"))));
+    Some(Reason::new(reason.cause, reason.why))
+}
+
+/// True if the output is in a log, and consumers with `read_committed` get it.
+fn counts(case: &Case<'_>, output: &RecordId) -> bool {
+    let mut places = case.transactions.places(output).iter();
+    case.is_logged(output)
+        && !places.any(|(partition, offset)| {
+            matches!(case.fates.of_record(partition, *offset), Some(Fate::Aborted | Fate::Open))
+        })
+}
+
+fn why_aborted(
+    case: &Case<'_>,
+    group: &str,
+    transaction: &Transaction<'_>,
+    commit: EventId,
+) -> Reason {
+    if transaction.promise() == Promise::Committed {
+        return why_it_is_aborted(case, transaction);
+    }
+    let mut calls = case.group(group).commit_calls.iter();
+    let is_apart =
+        calls.any(|call| call.invoked < commit && call.ended.is_none_or(|(end, _)| commit <= end));
+    let cause = if is_apart { Cause::OffsetsApart } else { Cause::NotRewound };
+    let says = format!("{} ended without a commit", transaction.name());
+    Reason::new(cause, [Evidence::new(transaction.over, says)])
+}
+
+/// Returns why a record that left the program got into no log.
+fn why_unaccepted(case: &Case<'_>, output: &RecordId, sent: &Event) -> Option<Reason> {
+    let mut found = None;
+    each_given_up(case, &output.producer, |record, given_up| {
+        if record == output {
+            let mut reason = why_given_up(case, given_up);
+            let failed = format!("the send of {output} failed with {}", given_up.error);
+            reason.why.extend(given_up.said_obstacle(case, reason.cause));
+            reason.why.push(Evidence::new(given_up.event.id, failed));
+            found = Some(reason);
+        }
+    });
+    let fault = || cut_off(case, &sent.node, sent.id, sent.id).map(|it| shown(case, it));
+    found
+        .or_else(|| Some(Reason::new(Cause::NoLeader, [fault()?])))
+        .or_else(|| Some(why_never_sent(case.history.event(case.stop_after(&sent.node, sent.id)?))))
+}
+
+/// Tells apart why a real program committed past a record that it had received and not done. `None` if it did the record
+/// later, or stopped while it may still have had it in hand: then the commit came too early.
+pub(crate) fn why_dropped_by_program(
+    case: &Case<'_>,
+    group: &str,
+    (partition, offset): Place<'_>,
+    entry: &Entry,
+    missed: &Missed<'_>,
+) -> Option<Reason> {
+    if !case.runs_programs(group) || missed.cause != Some(Cause::CommittedBeforeProcessing) {
+        return None;
+    }
+    let (poll, commit) = (case.history.event(missed.delivered?), missed.passed?);
+    let (node, place) = (&poll.node, at(partition, offset));
+    let stop = case.stop_after(node, poll.id).unwrap_or(END);
+    // A process that finishes records from after the commit has moved on.
+    let has_moved_on = case.ledgers.seen_by(group).any(|later| {
+        let mut done =
+            later.entry.processed.iter().filter(|it| case.history.event(**it).node == *node);
+        later.partition == partition
+            && later.entry.delivered.first().is_some_and(|received| *received > commit)
+            && done.any(|done| *done < stop)
+    });
+    if !entry.processed.is_empty() || (stop != END && !has_moved_on) {
+        return None;
+    }
+    let mut why = vec![
+        Evidence::new(poll.id, format!("{node} received {place}")),
+        Evidence::new(commit, format!("{node} committed past {place}")),
+    ];
+    let mut earlier =
+        entry.delivered.iter().filter(|it| **it < poll.id).map(|it| case.history.event(*it));
+    let interrupted = earlier.find_map(|first| {
+        Some((first, case.stop_after(&first.node, first.id).filter(|stop| *stop < poll.id)?))
+    });
+    let writes = case.history.setup.groups[group].effect == EffectKind::Produce;
+    let cause = if let Some(copy) = entry.outputs.iter().find_map(|it| case.ack_of(it)) {
+        let says = format!("{node} sent it on to {}", at(copy.partition, copy.offset));
+        why.push(Evidence::new(copy.event, says));
+        Cause::SkippedByProgram
+    } else if let Some((first, stop)) = interrupted {
+        why[0].says = format!("{node} received {place} again, and did not work on it").into();
+        why.push(Evidence::new(first.id, format!("{} received {place}", first.node)));
+        why.push(Evidence::new(stop, said_stopped(case, case.history.event(stop))));
+        Cause::SkippedAsDuplicate
+    } else if let Some(fault) = cut_off(case, node, poll.id, commit).filter(|_| writes) {
+        why.push(shown(case, fault));
+        why[1].says = format!("{node} committed past {place}, whose output never left it").into();
+        Cause::NeverSent
+    } else {
+        Cause::SkippedByProgram
+    };
+    Some(Reason::new(cause, why))
+}
+
+/// Returns why a commit passed a record that was not finished yet.
+pub(crate) fn why_committed(
+    case: &Case<'_>,
+    group: &str,
+    place: Place<'_>,
+    entry: Option<&Entry>,
+    commit: &Commit<'_>,
+) -> Reason {
+    let delivered =
+        entry.and_then(|entry| entry.delivered.iter().copied().rfind(|it| *it < commit.event));
+    let cause = why_passed(case, group, place, delivered, commit);
+    let passed = Some(commit.event);
+    let missed =
+        Missed { cause: Some(cause), delivered, passed, by: Some(commit.member), replaced: false };
+    let of_program = entry.filter(|_| case.runs_programs(group)).and_then(|entry| {
+        let is_started = entry.processed.first().is_some_and(|first| *first < commit.event);
+        let aborted = is_started.then(|| why_output_missing(case, group, entry, passed)).flatten();
+        aborted.or_else(|| why_dropped_by_program(case, group, place, entry, &missed))
+    });
+    of_program.unwrap_or(cause.into())
+}
+
+/// Returns why a group did one piece of work from two places: its producer wrote it twice, or the group forwarded it twice.
+pub(crate) fn why_copies_done(case: &Case<'_>, group: &str, anomaly: &CopyRepeated<'_>) -> Reason {
+    let ids =
+        anomaly.copies.map(|(it, _)| it.entry.record.as_ref().expect("copies have an identity"));
+    let originals = ids.map(|id| case.ledgers.original(group, id));
+    let retry = case.retry_of(ids[1], anomaly.copies[1].0.partition);
+    if (&ids[0].producer, ids[0].number) == (&ids[1].producer, ids[1].number) {
+        return why_doubled(case, ids, retry);
+    }
+    if originals[0] != originals[1] {
+        return why_doubled(case, originals, None);
+    }
+    let mut seen = case.ledgers.seen_by(group);
+    let Some(original) = seen.find(|it| it.entry.record.as_ref() == Some(originals[0])) else {
+        return Cause::Unexplained.into();
+    };
+    // The group was done with the original when it sent the copy.
+    let mut done = [0, 1].map(|copy| match case.sent(ids[copy]) {
+        Some(sent) if ids[copy] != originals[copy] => sent,
+        _ => anomaly.copies[copy].1,
+    });
+    done.sort_unstable();
+    let done = done.map(|event| Doing::of(case, original.entry, event));
+    let (partition, offset) = (original.partition, original.offset);
+    why_again(case, Repetition { group, partition, offset, done }).reason(case, group)
+}
+
+/// Returns why a group finished a record after a later one.
+pub(crate) fn why_done_late(case: &Case<'_>, group: &str, anomaly: &DoneOutOfOrder<'_>) -> Reason {
+    let DoneOutOfOrder { late: (record, done), overtaking: (_, overtaking) } = *anomaly;
+    let place = at(record.partition, record.offset);
+    let mut copies =
+        record.entry.outputs.iter().filter(|it| case.ledgers.original(group, it) != *it);
+    if let Some(sent) = copies.find_map(|copy| case.sent(copy)) {
+        let says = format!("{} sent {place} to a retry topic", case.history.event(sent).node);
+        return Reason::new(Cause::RetryTopic, [Evidence::new(sent, says)]);
+    }
+    let poll = case.history.event(Doing::of(case, record.entry, done).poll);
+    let cause = if case.failed.contains_key(&(group, record.partition, record.offset)) {
+        Cause::HandlerFails
+    } else if poll.id > overtaking {
+        Cause::Redelivered
+    } else if poll.node == case.history.event(overtaking).node {
+        Cause::ParallelWorkers
+    } else {
+        Cause::ReprocessedAfterRebalance
+    };
+    Reason::new(cause, [Evidence::new(poll.id, format!("{} received {place}", poll.node))])
+}

@@ -1,0 +1,201 @@
+//! Says why a share group did a record again, or never.
+//!
+//! Each delivery of a record is a lock at a leader. A record comes again because the lock of its earlier delivery ended
+//! without an acknowledgement. It is never done because its last delivery ended for good all the same.
+
+use std::ops::Deref;
+
+use retrial_guarantees::Required;
+use retrial_history::{
+    ClientEvent, Event, EventId, EventKind, GroupChange, PositionReason, ProgramEvent, Settlement,
+    TrialEvent,
+};
+use retrial_invariants::{Evidence, Reason, ranges};
+use retrial_model::{A_MINUTE, Hold, ShareGroup};
+use retrial_plan::Cause;
+use retrial_types::{Offset, TopicPartition};
+
+use super::never::{Missed, lost_before, why_lost_first};
+use super::{behind::why_behind, words::said};
+use crate::case::Case;
+
+/// A share group, with the model around it.
+pub(crate) struct Queue<'i, 'a> {
+    pub case: &'i Case<'a>,
+    pub group: &'i str,
+    deliveries: &'i ShareGroup<'a>,
+}
+
+impl<'a> Deref for Queue<'_, 'a> {
+    type Target = ShareGroup<'a>;
+
+    fn deref(&self) -> &ShareGroup<'a> {
+        self.deliveries
+    }
+}
+
+impl<'i, 'a> Queue<'i, 'a> {
+    /// Returns `None` if the name is not that of a share group.
+    pub(crate) fn of(case: &'i Case<'a>, group: &'i str) -> Option<Self> {
+        Some(Queue { case, group, deliveries: case.shares.get(group)? })
+    }
+
+    fn loads(&self, partition: &TopicPartition) -> Vec<&'a Event> {
+        self.case.share_loads.get(&(self.group, partition)).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn reason<'e>(
+        &self,
+        cause: Cause,
+        events: impl IntoIterator<Item = &'e Event>,
+    ) -> Reason {
+        Reason::new(
+            cause,
+            events
+                .into_iter()
+                .map(|event| Evidence::new(event.id, said_of_share(self.case, event))),
+        )
+    }
+
+    /// Returns why the record was delivered again after the delivery that this poll returned.
+    pub(crate) fn why_again(
+        &self,
+        partition: &TopicPartition,
+        offset: Offset,
+        poll: EventId,
+    ) -> Reason {
+        let holds = self.holds_of(partition, offset);
+        let member = &self.case.history.event(poll).node;
+        let own = holds.iter().rposition(|it| it.acquired.id < poll && *it.client == **member);
+        // A member may get a record from its buffer after the next delivery has begun.
+        let Some(own) = own.map(|own| own.min(holds.len().saturating_sub(2))) else {
+            return Cause::Unexplained.into();
+        };
+        let Some(next) = holds.get(own + 1) else { return Cause::Unexplained.into() };
+        let hold = holds[own];
+        let new_load = next.load.filter(|load| Some(load.id) != hold.load.map(|it| it.id));
+        let stop = self.case.stop_after(hold.client, hold.acquired.id);
+        let stop = stop.map(|stop| (Cause::ReprocessedAfterRestart, self.case.history.event(stop)));
+        let end = hold.end.and_then(|(event, how)| match how {
+            Settlement::LockExpired => Some((Cause::LockExpired, event)),
+            Settlement::SessionEnded => Some((Cause::LockLost, event)),
+            Settlement::Released => Some((Cause::Redelivered, event)),
+            Settlement::Accepted | Settlement::Rejected | Settlement::Gap => None,
+        });
+        // A leader that was loaded after the acknowledgement must know of it.
+        let is_open_at =
+            |load: &&Event| hold.end.is_none_or(|(end, how)| how.gives_back() || load.id < end.id);
+        let moved = new_load.filter(is_open_at).map(|load| (Cause::LockLost, load));
+        let is_accepted = hold.end.is_some_and(|(_, how)| !how.gives_back());
+        let stop = stop.filter(|(_, stop)| stop.id < next.acquired.id && !is_accepted);
+        let first = [stop, end, moved].into_iter().flatten().min_by_key(|(_, event)| event.id);
+        match first.or_else(|| Some((Cause::OffsetsReset, self.order_before(new_load?)?))) {
+            Some((cause, event)) => self.reason(cause, [hold.acquired, event, next.acquired]),
+            None => self.reason(Cause::Unexplained, [hold.acquired, next.acquired]),
+        }
+    }
+
+    /// Returns the last step before a load in which an operator deleted or set the group's offsets.
+    pub(crate) fn order_before(&self, load: &Event) -> Option<&'a Event> {
+        let steps = &self.case.history.setup.groups.get(self.group)?.deleted_by;
+        self.case.history.events[..load.id.0 as usize].iter().rfind(|event| {
+            matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if steps.contains(step))
+        })
+    }
+
+    /// Returns why the group never did the record.
+    pub(crate) fn why_never(&self, required: Required<'a>) -> Reason {
+        let case = self.case;
+        if let Some(lost) = why_lost_first(case, required, &Missed::default()) {
+            return lost;
+        }
+        let place @ (partition, offset) = (required.acked.partition, required.acked.offset);
+        let failure =
+            case.failed.get(&(self.group, partition, offset)).map(|id| case.history.event(*id));
+        let holds = self.holds_of(partition, offset);
+        if let Some(Hold { acquired, end, .. }) = holds.iter().find(|hold| hold.is_given_up) {
+            let events = [Some(*acquired), failure, end.map(|(event, _)| event)];
+            return self.reason(Cause::DeliveryLimit, events.into_iter().flatten());
+        }
+        let ends = holds.iter().filter_map(|hold| hold.end).filter(|(_, how)| !how.gives_back());
+        let told =
+            self.finals.get(&place).into_iter().flatten().map(|(event, how, _)| (*event, *how));
+        if let Some((end, how)) = ends.chain(told).next() {
+            // That delivery had another record, which the log has lost.
+            if let Some(lost) = lost_before(case, required.acked, end.id) {
+                return self.reason(lost.cause, [end]);
+            }
+            let cause = match (how, failure.filter(|failure| failure.id < end.id)) {
+                (Settlement::Rejected, _) => Cause::Rejected,
+                (Settlement::Accepted, Some(_)) => Cause::SkippedAfterError,
+                (Settlement::Accepted, None) => Cause::CommittedBeforeProcessing,
+                _ => Cause::Unexplained,
+            };
+            let stop = holds.last().and_then(|hold| case.stop_after(hold.client, hold.acquired.id));
+            let stop = stop.filter(|_| cause == Cause::CommittedBeforeProcessing);
+            let events = [Some(end), failure, stop.map(|stop| case.history.event(stop))];
+            return self.reason(cause, events.into_iter().flatten());
+        }
+        let reset = self.loads(partition).into_iter().find(|load| {
+            matches!(load.kind.group(), Some((_, GroupChange::ShareLoaded { start, why, .. }))
+                if *start > offset && matches!(why, PositionReason::ResetToLatest | PositionReason::Seek))
+        });
+        match (reset, required.deleted()) {
+            (Some(load), _) => self.reason(Cause::ResetToLatest, [load]),
+            (None, Some(deleted)) => {
+                self.reason(Cause::DeletedBeforeRead, [case.history.event(deleted)])
+            }
+            (None, None) => self.why_behind(partition, offset),
+        }
+    }
+
+    /// Returns why the group does not get to the record. It commits no offsets, and has no rebalances that stop it.
+    pub(crate) fn why_behind(&self, partition: &TopicPartition, offset: Offset) -> Reason {
+        let reason = why_behind(self.case, self.group, (partition, offset));
+        match reason.cause {
+            Cause::NotCommitted | Cause::RebalanceLoop => Cause::Unexplained.into(),
+            Cause::HandlerFails if self.is_idle() => Cause::Unexplained.into(),
+            _ => reason,
+        }
+    }
+
+    /// True if members run, and no handler has failed in the minute before the trial stood still. A record on which one had
+    /// failed earlier should have come again, or have been given up.
+    fn is_idle(&self) -> bool {
+        let history = self.case.history;
+        let Some(end) = self.case.stood_still.map(|end| history.event(end)) else { return false };
+        let earlier = history.events[..end.id.0 as usize].iter().rev();
+        let mut last_minute = earlier.take_while(|event| end.at - event.at < A_MINUTE);
+        !self.case.has_no_member(self.group)
+            && !last_minute
+                .any(|it| matches!(it.kind.program(), Some(ProgramEvent::ProcessingFailed { .. })))
+    }
+}
+
+/// Returns what the event says about a share group.
+fn said_of_share(case: &Case<'_>, event: &Event) -> String {
+    let node = &event.node;
+    match &event.kind {
+        EventKind::Group { group, change: GroupChange::ShareLoaded { partition, start, why } } => {
+            let why = why.to_string().replace('-', " ");
+            format!("{node} took over {partition} for {group} at {start} ({why}), without locks")
+        }
+        EventKind::Group { change: GroupChange::Acquired { client, records }, .. } => {
+            format!("{node} locked {records} for {client}, delivery {}", records.delivery)
+        }
+        EventKind::Group {
+            change: GroupChange::Settled { client, records, how, is_given_up },
+            ..
+        } => {
+            let end = if *is_given_up { ", and the limit of deliveries is reached" } else { "" };
+            format!("{client} no longer has {records}: {how}{end}")
+        }
+        EventKind::Client(ClientEvent::Acknowledged { partition, offsets, how, .. }) => {
+            format!(
+                "{node} acknowledged {partition}@{}: {how}",
+                ranges(offsets.iter().map(|it| it.0))
+            )
+        }
+        _ => said(case, event),
+    }
+}

@@ -1,0 +1,249 @@
+//! Says why a transaction did not end as its program was told, and what its end did to a group.
+
+use retrial_history::{
+    ClientEvent, DecisionReason, Event, EventId, Fate, NodeName, TransactionChange,
+    TransactionResult,
+};
+use retrial_invariants::{Evidence, Reason, at, may_forget_producer};
+use retrial_model::{Promise, Transaction};
+use retrial_plan::Cause;
+use retrial_types::{Offset, TopicPartition};
+
+use crate::case::Case;
+
+/// Returns why a record counts, or keeps its transaction open, although its program never committed it.
+pub(crate) fn why_it_counts(
+    case: &Case<'_>,
+    transaction: &Transaction<'_>,
+    (partition, offset): (&TopicPartition, Offset),
+) -> Reason {
+    let appended = case.transactions.append_of(partition, offset.0);
+    let place = at(partition, offset);
+    let replaced = replacement(case, transaction);
+    if let Some(late) = appended {
+        let before = match replaced.filter(|event| *event < late) {
+            Some(event) => {
+                let node = &case.history.event(event).node;
+                let id = transaction.transactional_id;
+                let says = format!("{node} became the producer with transactional.id {id}");
+                let may_forget = case.incarnations.have_deletions()
+                    || may_forget_producer(case, partition, case.history.event(late).at);
+                let cause = if may_forget { Cause::ProducerForgotten } else { Cause::LateAppend };
+                Some((cause, event, says))
+            }
+            None if late > transaction.over => {
+                let says = format!("{} was over", transaction.name());
+                Some((Cause::LateAppend, transaction.over, says))
+            }
+            None => None,
+        };
+        if let Some((cause, event, says)) = before {
+            let leader = &case.history.event(late).node;
+            let appended = format!("{leader} appended {place}, which is part of it");
+            return Reason::new(cause, [Evidence::new(event, says), Evidence::new(late, appended)]);
+        }
+    }
+    let (cause, event, says) = match decision(case, transaction, TransactionResult::Commit) {
+        Some((event, _)) => {
+            let node = &case.history.event(event).node;
+            let name = transaction.name();
+            let says = format!("{node} committed {name}, whose program had not asked for it");
+            (Cause::LateEnd, event, says)
+        }
+        None => (Cause::Unexplained, transaction.over, format!("{} was over", transaction.name())),
+    };
+    Reason::new(cause, [Evidence::new(event, says)])
+}
+
+/// Returns why a record does not count, although its program was told that it is committed.
+pub(crate) fn why_it_is_aborted(case: &Case<'_>, transaction: &Transaction<'_>) -> Reason {
+    let Some((event, reason)) = decision(case, transaction, TransactionResult::Abort) else {
+        return Cause::Unexplained.into();
+    };
+    let cause = match reason {
+        DecisionReason::Timeout => Cause::TransactionTimeout,
+        DecisionReason::Asked => Cause::LateEnd,
+        DecisionReason::Replaced => Cause::Unexplained,
+    };
+    let node = &case.history.event(event).node;
+    let says = format!("{node} aborted {}: {reason}", transaction.name());
+    Reason::new(cause, [Evidence::new(event, says)])
+}
+
+/// Returns the first process that took the transactional id over from the transaction's own.
+fn replacement(case: &Case<'_>, transaction: &Transaction<'_>) -> Option<EventId> {
+    let mut later = case.transactions.initialised.iter().filter(|(event, _, id)| {
+        *event > transaction.initialised && *id == transaction.transactional_id
+    });
+    later.next().map(|(event, ..)| *event)
+}
+
+/// Returns the coordinator's decision of this kind during the transaction, before its program asked to commit it. Later
+/// decisions are about the process that took its transactional id over.
+fn decision(
+    case: &Case<'_>,
+    transaction: &Transaction<'_>,
+    wanted: TransactionResult,
+) -> Option<(EventId, DecisionReason)> {
+    let until = match (wanted, transaction.commit_asked) {
+        (TransactionResult::Commit, Some(asked)) => asked,
+        _ => transaction.over,
+    };
+    // The new process lets the coordinator abort the transaction before it has the id.
+    let until = match wanted {
+        TransactionResult::Commit => {
+            replacement(case, transaction).map_or(until, |at| at.min(until))
+        }
+        TransactionResult::Abort => until,
+    };
+    case.transactions.coordinated.iter().find_map(|event| match event.kind.transaction() {
+        Some((transactional_id, TransactionChange::Decided { result, reason }))
+            if **transactional_id == *transaction.transactional_id
+                && *result == wanted
+                && event.id > transaction.begun
+                && event.id <= until =>
+        {
+            Some((event.id, *reason))
+        }
+        _ => None,
+    })
+}
+
+/// Returns the event by which the work on a record and its offset came apart: their transaction was aborted, or it was
+/// committed without the offset. `done` is the event that did the record.
+pub(super) fn parted_from_offset<'a>(
+    case: &Case<'a>,
+    (partition, offset): (&TopicPartition, Offset),
+    done: EventId,
+) -> Option<(Cause, &'a Event)> {
+    let transaction = case.transactions.at(&case.history.event(done).node, done)?;
+    if case.transactions.is_committed(transaction, &case.fates) {
+        let over = case.history.event(transaction.over);
+        return (!transaction.covers(partition, offset)).then_some((Cause::OffsetsApart, over));
+    }
+    let decided = decision(case, transaction, TransactionResult::Abort).map(|(event, _)| event);
+    let told = transaction.told.map(|(end, _)| end);
+    let ended = decided.into_iter().chain(told).min()?;
+    Some((Cause::ReprocessedAfterAbort, case.history.event(ended)))
+}
+
+/// True if a member took up its position while the record's offset was in an open transaction, which was committed later.
+pub(super) fn is_pending(
+    case: &Case<'_>,
+    (partition, offset): (&TopicPartition, Offset),
+    done: EventId,
+    position: EventId,
+) -> bool {
+    let transaction = case.transactions.at(&case.history.event(done).node, done);
+    transaction.is_some_and(|transaction| {
+        case.transactions.is_committed(transaction, &case.fates)
+            && transaction.covers(partition, offset)
+            && case.transactions.has_sent_offsets(transaction, position)
+    })
+}
+
+/// Returns why a record that a member had received got no effect, if the end of its transaction is the reason.
+pub(super) fn why_without_effect(
+    case: &Case<'_>,
+    (partition, offset): (&TopicPartition, Offset),
+    delivered: EventId,
+    passed: Option<EventId>,
+) -> Option<(Cause, EventId)> {
+    let node = &case.history.event(delivered).node;
+    let transaction = case.transactions.of_delivery(node, delivered, partition, offset)?;
+    if transaction.promise() == Promise::Committed {
+        let Reason { cause, why } = why_it_is_aborted(case, transaction);
+        return Some((cause, why.first().map_or(transaction.over, |first| first.event)));
+    }
+    let passed = passed?;
+    let mut later = case.transactions.all.iter().filter(|other| other.begun > transaction.begun);
+    let Some(covering) = later.find(|other| other.covers(partition, offset)) else {
+        return Some((Cause::OffsetsApart, transaction.over.min(passed)));
+    };
+    Some(match rewound_behind(case, (partition, offset), transaction, covering) {
+        Some(position) => (Cause::WrongCommittedOffset, position),
+        None => (Cause::NotRewound, transaction.over.min(passed)),
+    })
+}
+
+/// Returns the position that a member took from its coordinator between the two transactions, if it is behind the record.
+/// The program has done its part then.
+fn rewound_behind(
+    case: &Case<'_>,
+    (partition, offset): (&TopicPartition, Offset),
+    aborted: &Transaction<'_>,
+    covering: &Transaction<'_>,
+) -> Option<EventId> {
+    let group = case.group_of(covering.node)?;
+    let positions = case.positions.get(&(group, partition))?.iter();
+    let mut own = positions.filter(|it| it.node == *covering.node && it.id < covering.over);
+    let last = own.next_back().filter(|it| it.id > aborted.begun)?;
+    let is_behind = matches!(last.kind.client(), Some(ClientEvent::PositionSet { offset: at, why, .. })
+        if *at > offset && !why.is_reset());
+    let is_simulated = !case.history.setup.groups.get(group)?.program;
+    (is_behind && is_simulated).then_some(last.id)
+}
+
+/// Returns why Kafka refused a process as outdated: a coordinator ended its transaction, or another program got its
+/// `transactional.id`.
+pub(super) fn why_outdated(
+    case: &Case<'_>,
+    node: &NodeName,
+    error: EventId,
+) -> Option<(Cause, Evidence)> {
+    if let Some(ended) = ended_before(case, node, error) {
+        return Some(ended);
+    }
+    let initialised = &case.transactions.initialised;
+    let own = initialised.iter().rposition(|(event, by, _)| *event < error && *by == node)?;
+    let id = initialised[own].2;
+    let next = initialised[own + 1..].iter().find(|(.., its)| *its == id);
+    if let Some((next, other, _)) = next.filter(|(_, other, _)| *other != node) {
+        let says = format!("{other} became the producer with transactional.id {id}");
+        return Some((Cause::Fenced, Evidence::new(*next, says)));
+    }
+    // The other program may not have learnt that it had the id, because a third process took it.
+    let transaction = case.transactions.at(node, error)?;
+    let (event, reason) = decision(case, transaction, TransactionResult::Abort)?;
+    let says = format!("another program asked for transactional.id {id}");
+    let is_replaced = reason == DecisionReason::Replaced && event < error;
+    is_replaced.then(|| (Cause::Fenced, Evidence::new(event, says)))
+}
+
+/// Returns how a coordinator ended the transaction in which a program had an error, before the program asked for that.
+fn ended_before(case: &Case<'_>, node: &NodeName, error: EventId) -> Option<(Cause, Evidence)> {
+    let transaction = case.transactions.at(node, error)?;
+    let results = [TransactionResult::Abort, TransactionResult::Commit];
+    let ends = results.into_iter().filter_map(|result| decision(case, transaction, result));
+    let (event, reason) =
+        ends.min_by_key(|(event, _)| *event).filter(|(event, _)| *event < error)?;
+    let (cause, says) = match reason {
+        DecisionReason::Timeout => {
+            (Cause::TransactionTimeout, "its transaction was aborted after its timeout")
+        }
+        DecisionReason::Asked => {
+            (Cause::LateEnd, "a delayed request to end the transaction before ended this one")
+        }
+        DecisionReason::Replaced => return None,
+    };
+    Some((cause, Evidence::new(event, says)))
+}
+
+/// Returns why a consumer with `read_committed` stops before the record: a transaction at or before it is still open.
+pub(crate) fn why_unreadable(
+    case: &Case<'_>,
+    partition: &TopicPartition,
+    offset: Offset,
+) -> Option<Reason> {
+    let mut open = case.fates.batches(partition).iter().filter(|(_, fate)| *fate == Fate::Open);
+    let (first, _) = open.next().filter(|(batch, _)| batch.base <= offset)?;
+    Some(why_open(case, partition, first.base))
+}
+
+/// Returns why no marker follows the record.
+pub(crate) fn why_open(case: &Case<'_>, partition: &TopicPartition, offset: Offset) -> Reason {
+    match case.transaction_at(partition, offset) {
+        Some(transaction) => why_it_counts(case, transaction, (partition, offset)),
+        None => Cause::Unexplained.into(),
+    }
+}

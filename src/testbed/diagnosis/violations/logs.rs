@@ -1,0 +1,149 @@
+//! Describes anomalies of the logs at the end.
+
+use retrial_guarantees::{
+    AppendedOutOfOrder, DeletedEarly, DuplicateAppend, KeySplit, Logged, LostWrite, Place,
+    SequenceGap,
+};
+use retrial_history::{Event, RecordId};
+use retrial_invariants::{Breaches, Evidence, Violation, at, deleted_too_early};
+use retrial_model::Acked;
+use retrial_plan::{Cause, RecordAt};
+
+use crate::case::Case;
+use crate::causes::{Loss, why_doubled, why_lost, why_out_of_order, wiped};
+
+pub(super) fn place_of(record: Logged<'_>) -> RecordAt {
+    at(record.place.0, record.place.1)
+}
+
+/// Describes the content of a log at the offset where a record was expected.
+pub(super) fn instead((partition, offset): Place<'_>, there: Option<&RecordId>) -> String {
+    match there {
+        Some(other) => format!("{partition}@{offset} holds {other}"),
+        None => format!("{partition} holds nothing at {offset}"),
+    }
+}
+
+pub(super) fn lost(case: &Case<'_>, all: &[LostWrite<'_>]) -> Vec<Violation> {
+    let mut breaches = Breaches::new();
+    for &Acked { record, partition, offset, event } in all.iter().map(|it| it.acked) {
+        let log = case.logs.get(partition);
+        let wipe = log.is_none().then(|| wiped(case, partition, event)).flatten();
+        let Loss { reason, by } = wipe.unwrap_or_else(|| why_lost(case, partition, offset, event));
+        let place = at(partition, offset);
+        breaches.add((partition, reason.cause, by), place.clone(), || {
+            let end = log.map(|log| {
+                let there = log.at(offset).and_then(|record| record.id.as_ref());
+                Evidence::new(log.event, instead((partition, offset), there))
+            });
+            let what = format!("{record} was acked at {place} and is not in the log");
+            Violation::new("lost-write", what, reason)
+                .because(event, format!("{record} was acked at {place}"))
+                .with(end)
+                .of([place])
+        });
+    }
+    breaches.into_violations()
+}
+
+pub(super) fn deleted_early(case: &Case<'_>, all: &[DeletedEarly<'_>]) -> Vec<Violation> {
+    deleted_too_early(case, |acked| {
+        all.binary_search_by_key(&acked.event, |it| it.acked.event).is_ok()
+    })
+}
+
+pub(super) fn duplicates(case: &Case<'_>, all: &[DuplicateAppend<'_>]) -> Vec<Violation> {
+    let mut breaches = Breaches::new();
+    for &DuplicateAppend { first, again } in all {
+        let (id, partition) = (again.id, again.place.0);
+        let retry = case.retry_of(id, partition);
+        let [one, other] = [first, again].map(place_of);
+        let key = (partition, first.id == id, retry.map(|event| event.id));
+        breaches.add(key, other.clone(), || {
+            let what = format!("{} is at {one} and at {other}", first.id);
+            Violation::new("duplicate", what, why_doubled(case, [first.id, id], retry))
+                .because(
+                    case.logs[&partition].event,
+                    format!("the log holds it at {one} and {other}"),
+                )
+                .of([other])
+        });
+    }
+    breaches.into_violations()
+}
+
+pub(super) fn out_of_order(case: &Case<'_>, all: &[AppendedOutOfOrder<'_>]) -> Vec<Violation> {
+    let mut breaches = Breaches::new();
+    for anomaly @ &AppendedOutOfOrder { late, overtaking } in all {
+        let partition = late.place.0;
+        let (cause, retry) = why_out_of_order(case, partition, late.id, overtaking.id);
+        let key = (partition, &*late.id.producer, cause, retry.map(|event| event.id));
+        breaches.add(key, place_of(late), || overtaken(case, anomaly, cause, retry));
+    }
+    breaches.into_violations()
+}
+
+/// Returns the attempt whose send decides the record's place in the order.
+pub(super) fn original(id: &RecordId, cause: Cause) -> RecordId {
+    RecordId { attempt: if cause == Cause::Resent { 1 } else { id.attempt }, ..id.clone() }
+}
+
+fn overtaken(
+    case: &Case<'_>,
+    anomaly: &AppendedOutOfOrder<'_>,
+    cause: Cause,
+    retry: Option<&Event>,
+) -> Violation {
+    let Logged { place: (partition, offset), id } = anomaly.late;
+    let Logged { place: (_, before), id: first } = anomaly.overtaking;
+    let original = original(id, cause);
+    let what = format!("{original} was sent before {first} and stands behind it in {partition}");
+    let sent = [&original, first].into_iter().chain((cause == Cause::Resent).then_some(id));
+    let sent = sent.filter_map(|id| Some(Evidence::new(case.sent(id)?, format!("{id} was sent"))));
+    let did = match cause {
+        Cause::OvertakenAfterRestart => "stopped before it had an answer",
+        _ => "sent a batch again",
+    };
+    let holds = format!("{partition} holds {first} at {before} and {id} at {offset}");
+    Violation::new("reordered", what, cause)
+        .of([at(partition, offset)])
+        .with(sent)
+        .with(retry.map(|event| Evidence::new(event.id, format!("{} {did}", event.node))))
+        .because(case.logs[&partition].event, holds)
+}
+
+pub(super) fn gaps(all: &[SequenceGap<'_>]) -> Vec<Violation> {
+    let mut breaches = Breaches::new();
+    for &SequenceGap { missing, sent, given_up, later: acked } in all {
+        let Acked { record: later, partition, offset, event } = *acked;
+        let place = at(partition, offset);
+        breaches.add((partition, &*missing.producer), place.clone(), || {
+            let what = format!("{missing} is missing before {later} in {partition}");
+            Violation::new("gap", what, Cause::SequenceGap)
+                .because(sent, format!("{missing} was sent before {later}"))
+                .because(event, format!("{later} was acked at {place}"))
+                .because(given_up, format!("{missing} was given up, and is in no log"))
+                .of([place])
+        });
+    }
+    breaches.into_violations()
+}
+
+pub(super) fn split_keys(case: &Case<'_>, all: &[KeySplit<'_>]) -> Vec<Violation> {
+    let mut breaches = Breaches::new();
+    for &KeySplit { key, home, other } in all {
+        let (first, second, place) = (home.place.0, other.place.0, place_of(other));
+        breaches.add((first, second), place.clone(), || {
+            let here = format!("and {}, with the same key, in {place}", other.id);
+            Violation::new(
+                "key-split",
+                format!("key {key} is in {first} and in {second}"),
+                Cause::KeyMoved,
+            )
+            .because(case.logs[&first].event, format!("key {key} is at {}", place_of(home)))
+            .because(case.logs[&second].event, here)
+            .of([place])
+        });
+    }
+    breaches.into_violations()
+}

@@ -1,0 +1,164 @@
+//! Describes anomalies of polls, and of the order in which a group works.
+
+use retrial_guarantees::{
+    DeliveredOutOfOrder, DoneOutOfOrder, Logged, OffsetReused, ReadVanished, Rewound, Skipped,
+    StartedPast,
+};
+use retrial_history::ClientEvent;
+use retrial_invariants::{Breaches, Evidence, Violation, at, ranges};
+use retrial_model::Acked;
+use retrial_plan::Cause;
+
+use super::logs::{instead, original, place_of};
+use crate::case::Case;
+use crate::causes::{shown, why_begun_behind, why_done_late, why_out_of_order, why_vanished};
+
+pub(super) fn rewound(case: &Case<'_>, anomaly: &Rewound<'_>) -> Violation {
+    let Rewound { poll, record, position: (next, since) } = *anomaly;
+    let (node, partition, offset) = (&poll.node, &record.partition, record.offset);
+    let what = format!("{node} received {partition}@{offset} after {}", next + -1);
+    let cause = if case.is_program(node) { Cause::Rewound } else { Cause::Unexplained };
+    Violation::new("nonmonotonic-poll", what, cause)
+        .of([at(partition, offset)])
+        .because(since, format!("{node} was at {partition}@{next}"))
+        .because(poll.id, format!("{node} received offset {offset}"))
+}
+
+pub(super) fn skipped(anomaly: &Skipped<'_>) -> Violation {
+    let Skipped { poll, record, position: (next, since), offsets } = anomaly;
+    let (node, partition) = (&poll.node, &record.partition);
+    let what = format!("{node} skipped {partition}@{}", ranges(offsets.iter().map(|it| it.0)));
+    Violation::new("poll-skip", what, Cause::Unexplained)
+        .of(offsets.iter().map(|offset| at(partition, *offset)))
+        .because(*since, format!("{node} was at {partition}@{next}"))
+        .because(poll.id, format!("{node} received offset {} next", record.offset))
+}
+
+pub(super) fn started_past(
+    case: &Case<'_>,
+    group: &str,
+    all: &[StartedPast<'_>],
+) -> Vec<Violation> {
+    let mut breaches = Breaches::new();
+    for &StartedPast { record, position } in all {
+        let Some(&ClientEvent::PositionSet { offset: start, why, .. }) = position.kind.client()
+        else {
+            unreachable!("positions are such events")
+        };
+        let Acked { partition, offset, event: acked, .. } = *record.acked;
+        let cause = why_begun_behind(case, group, record, (position, start, why));
+        let place = at(partition, offset);
+        breaches.add((partition, position.id, cause), place.clone(), || {
+            let turn = match cause {
+                Cause::DeletedBeforeRead => record.deleted(),
+                Cause::TopicDeleted => Some(case.incarnations.at(partition, acked).created()),
+                _ => None,
+            };
+            let started =
+                format!("{} started {partition} at offset {start} ({why})", position.node);
+            Violation::new("poll-skip", format!("{group} skipped {place}"), cause)
+                .because(acked, format!("{place} was acknowledged"))
+                .because(position.id, started)
+                .with(turn.map(|id| shown(case, case.history.event(id))))
+                .of([place])
+        });
+    }
+    breaches.into_violations()
+}
+
+pub(super) fn offsets_reused(case: &Case<'_>, all: &[OffsetReused<'_>]) -> Vec<Violation> {
+    let mut breaches = Breaches::new();
+    for &OffsetReused {
+        place: (partition, offset),
+        first: (first, since),
+        second: (second, then),
+    } in all
+    {
+        let reason = why_vanished(case, partition, offset, since);
+        let place = at(partition, offset);
+        breaches.add((partition, reason.cause), place.clone(), || {
+            Violation::new(
+                "inconsistent-offsets",
+                format!("{place} was {first}, then {second}"),
+                reason,
+            )
+            .because(since, format!("{place} is {first}"))
+            .because(then, format!("{place} is {second}"))
+            .of([place])
+        });
+    }
+    breaches.into_violations()
+}
+
+pub(super) fn vanished(case: &Case<'_>, all: &[ReadVanished<'_>]) -> Vec<Violation> {
+    let mut breaches = Breaches::new();
+    for &ReadVanished { read, poll, now: (there, then) } in all {
+        let Logged { place: (partition, offset), id } = read;
+        let reason = why_vanished(case, partition, offset, case.there_since(id, poll.id));
+        let place = place_of(read);
+        breaches.add((partition, reason.cause), place.clone(), || {
+            let now = instead(read.place, there);
+            Violation::new(
+                "inconsistent-offsets",
+                format!("{id} was read at {place}; {now}"),
+                reason,
+            )
+            .because(poll.id, format!("{} read {id} at {place}", poll.node))
+            .because(then, now)
+            .of([place])
+        });
+    }
+    breaches.into_violations()
+}
+
+pub(super) fn delivered_out_of_order(
+    case: &Case<'_>,
+    all: &[DeliveredOutOfOrder<'_>],
+) -> Vec<Violation> {
+    let mut breaches = Breaches::new();
+    for &DeliveredOutOfOrder { poll, late, overtaking } in all {
+        let ((here, id), (there, first)) =
+            ((late.place.0, late.id), (overtaking.place.0, overtaking.id));
+        let (cause, _) = why_out_of_order(case, here, id, first);
+        let cause =
+            if here == there || cause == Cause::Resent { cause } else { Cause::SeveralPartitions };
+        breaches.add(cause, place_of(late), || {
+            let sent = case.first_sent(id);
+            let sends = [
+                (sent, format!("{} was sent", original(id, cause))),
+                (case.sent(id).filter(|again| Some(*again) != sent), format!("{id} was sent")),
+                (case.first_sent(first), format!("{first} was sent after it")),
+            ];
+            Violation::new(
+                "reordered",
+                format!("{id} of {here} came after {first} of {there}"),
+                cause,
+            )
+            .of([place_of(late)])
+            .with(sends.into_iter().filter_map(|(event, says)| Some(Evidence::new(event?, says))))
+            .because(poll.id, format!("{} got {id} after {first}", poll.node))
+        });
+    }
+    breaches.into_violations()
+}
+
+pub(super) fn done_out_of_order(
+    case: &Case<'_>,
+    group: &str,
+    all: &[DoneOutOfOrder<'_>],
+) -> Vec<Violation> {
+    let mut breaches = Breaches::new();
+    for anomaly @ &DoneOutOfOrder { late, overtaking } in all {
+        let reason = why_done_late(case, group, anomaly);
+        let [place, later] = [late, overtaking].map(|(it, _)| at(it.partition, it.offset));
+        breaches.add((late.0.partition, reason.cause), place.clone(), || {
+            let finished = [(overtaking.1, &later), (late.1, &place)].map(|(event, place)| {
+                Evidence::new(event, format!("{} finished {place}", case.history.event(event).node))
+            });
+            Violation::new("reordered", format!("{group} finished {place} after {later}"), reason)
+                .with(finished)
+                .of([place])
+        });
+    }
+    breaches.into_violations()
+}

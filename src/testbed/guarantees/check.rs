@@ -1,0 +1,128 @@
+//! The result of checking one guarantee.
+
+use retrial_history::Event;
+use retrial_model::{HiddenWork, Model, NoEnd};
+use retrial_plan::Exemption;
+use retrial_types::{SortedMap, TopicPartition};
+
+use crate::anomalies::Anomalies;
+
+/// The reason why a guarantee can be neither confirmed nor refuted.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub enum Unknown<'a> {
+    /// The trial had nothing that the guarantee is about.
+    NothingToCheck,
+    /// Exemptions cover all that the guarantee is about.
+    AllExcluded,
+    /// The guarantee is not defined for this kind of group.
+    NotApplicable,
+    /// The application leaves no effect.
+    NoEffect,
+    /// The program reads without a group, so it commits nothing.
+    NoGroup,
+    /// Apache Kafka does not show whether a classic group is rebalancing.
+    RebalanceNotShown,
+    /// The history lacks the state at the end.
+    NoEnd(NoEnd<'a>),
+    /// This partition had no leader at the end, so its log was not read.
+    Leaderless(&'a TopicPartition),
+    /// The history does not show on which records a real program has worked.
+    HiddenWork(HiddenWork<'a>),
+    /// This `Uncertain` event says what the wire would have to guess.
+    Uncertain(&'a Event),
+    /// By this `CutOff` event the trial stopped waiting for a client that could still have finished.
+    CutOff(&'a Event),
+    /// This `SetupFailed` event ended the trial.
+    SetupFailed(&'a Event),
+}
+
+/// The verdict of a check.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub enum Status<'a> {
+    /// Something was checked, and nothing is wrong or open.
+    Holds,
+    /// There is at least one anomaly.
+    Violated,
+    /// Never counts as holding.
+    Unknown(Unknown<'a>),
+}
+
+/// All that a guarantee's function found.
+#[derive(Default)]
+pub struct Check<'a> {
+    /// The number of records, commits or other things that were examined.
+    pub checked: u64,
+    /// How many were left out, by exemption.
+    pub excluded: SortedMap<Exemption, u64>,
+    /// No list in it is empty.
+    anomalies: Vec<Anomalies<'a>>,
+    unknown: Option<Unknown<'a>>,
+}
+
+impl<'a> Check<'a> {
+    /// Returns the verdict. An anomaly is a violation even if other parts are unknown.
+    pub fn status(&self) -> Status<'a> {
+        match self.unknown {
+            _ if !self.anomalies.is_empty() => Status::Violated,
+            Some(unknown) => Status::Unknown(unknown),
+            None if self.checked > 0 => Status::Holds,
+            None if self.excluded.is_empty() => Status::Unknown(Unknown::NothingToCheck),
+            None => Status::Unknown(Unknown::AllExcluded),
+        }
+    }
+
+    /// Returns the anomalies, by kind.
+    pub fn anomalies(&self) -> &[Anomalies<'a>] {
+        &self.anomalies
+    }
+
+    pub(crate) fn unknown(unknown: Unknown<'a>) -> Self {
+        Check { unknown: Some(unknown), ..Check::default() }
+    }
+
+    /// Runs a check that needs the logs and offsets at the end, if the history has them.
+    pub(crate) fn at_end(model: &Model<'a>, check: impl FnOnce() -> Self) -> Self {
+        model.no_end().map_or_else(check, |reason| Check::unknown(Unknown::NoEnd(reason)))
+    }
+
+    /// Counts one thing as examined and returns it, or counts the exemption that leaves it out.
+    pub(crate) fn examine<T>(&mut self, subject: Result<T, Exemption>) -> Option<T> {
+        self.checked += u64::from(subject.is_ok());
+        subject.inspect_err(|exemption| self.exclude(*exemption)).ok()
+    }
+
+    pub(crate) fn exclude(&mut self, exemption: Exemption) {
+        *self.excluded.entry(exemption).or_default() += 1;
+    }
+
+    pub(crate) fn with<T>(mut self, anomalies: Vec<T>) -> Self
+    where
+        Anomalies<'a>: From<Vec<T>>,
+    {
+        self.anomalies.extend((!anomalies.is_empty()).then(|| anomalies.into()));
+        self
+    }
+
+    /// Adds anomalies that are unfinished work of `client`. If the trial stopped waiting for it, they are unknown instead.
+    pub(crate) fn with_unfinished<T>(self, model: &Model<'a>, client: &str, work: Vec<T>) -> Self
+    where
+        Anomalies<'a>: From<Vec<T>>,
+    {
+        match model.cut_off(client).filter(|_| !work.is_empty()) {
+            Some(cut_off) => self.or_unknown(Some(Unknown::CutOff(cut_off))),
+            None => self.with(work),
+        }
+    }
+
+    pub(crate) fn or_unknown(mut self, unknown: Option<Unknown<'a>>) -> Self {
+        self.unknown = unknown.or(self.unknown);
+        self
+    }
+
+    /// Adds a second condition on the same things. The counts remain those of the first.
+    pub(crate) fn and(mut self, other: Check<'a>) -> Self {
+        self.anomalies.extend(other.anomalies);
+        self.unknown = self.unknown.or(other.unknown);
+        self
+    }
+}

@@ -1,0 +1,210 @@
+//! How often a group does each record.
+//!
+//! The unit is a *piece of work*: a record, together with its copies in the log and in retry topics. It is *done* when it has
+//! all required effects or an alternative one. An output record is an effect once for each committed copy in its log.
+
+use std::cell::LazyCell;
+
+use retrial_history::{EventId, RecordId};
+use retrial_model::{Entry, Model, Seen};
+use retrial_plan::{EffectKind, Exemption};
+
+pub(crate) use crate::anomalies::Measure;
+use crate::anomalies::{CommitAhead, CopyRepeated, Repeated, Survival, Unprocessed};
+use crate::check::{Check, Unknown};
+use crate::required;
+
+fn sink(model: &Model<'_>, group: &str) -> EffectKind {
+    model.history.setup.groups.get(group).map_or(EffectKind::None, |group| group.effect)
+}
+
+fn is_program(model: &Model<'_>, group: &str) -> bool {
+    model.history.setup.groups.get(group).is_some_and(|group| group.program)
+}
+
+/// `processed-exactly-once`, `effect-exactly-once`: both [`at_least_once`] and [`at_most_once`].
+pub fn exactly_once<'a>(model: &'a Model<'a>, group: &'a str, measure: Measure) -> Check<'a> {
+    at_least_once(model, group, measure).and(at_most_once(model, group, measure))
+}
+
+/// `processed-at-least-once`, `effect-at-least-once`: at the end every acknowledged record is done.
+///
+/// *Examines* and *excludes* as [`required::records`] says. A record that Kafka lost before the group did it is a violation.
+/// A real program shows its processing only by its effects, so an aborted or lost output is no processing either. If the
+/// trial stopped waiting for the group, records that it could still have done are unknown.
+///
+/// *Does not check* that the work was right, nor that it was committed.
+pub fn at_least_once<'a>(model: &'a Model<'a>, group: &'a str, measure: Measure) -> Check<'a> {
+    if measure == Measure::Effects && sink(model, group) == EffectKind::None {
+        return Check::unknown(Unknown::NoEffect);
+    }
+    Check::at_end(model, || all_done(model, group, measure, true))
+}
+
+/// `surviving-records-processed`: as `processed-at-least-once`, but *excludes* `lost-by-kafka` too. It judges the consumers
+/// alone, under settings with which Kafka may lose acknowledged records.
+pub fn surviving_records_processed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+    Check::at_end(model, || all_done(model, group, Measure::Processing, false))
+}
+
+fn all_done<'a>(
+    model: &'a Model<'a>,
+    group: &'a str,
+    measure: Measure,
+    requires_lost: bool,
+) -> Check<'a> {
+    let shown_by = if is_program(model, group) { Measure::Effects } else { measure };
+    let works = LazyCell::new(|| model.ledgers.works(group));
+    let mut check = Check::default();
+    let mut missing = Vec::new();
+    for record in required::records(model, group) {
+        let record = record.and_then(|record| match record.survival {
+            Survival::Lost if !requires_lost => Err(Exemption::LostByKafka),
+            _ => Ok(record),
+        });
+        let Some(record) = check.examine(record) else { continue };
+        let acked = record.acked;
+        let own = model.ledgers.entry(group, acked.partition, acked.offset, Some(acked.record));
+        if own.is_some_and(|it| model.missing_effect(group, shown_by.of(it)).is_none()) {
+            continue;
+        }
+        let copies = works.get(&model.ledgers.work_of(group, acked.record)).into_iter().flatten();
+        let all: Vec<_> = copies.flat_map(|copy| shown_by.of(copy.entry)).copied().collect();
+        let effect = model.missing_effect(group, &all);
+        missing.extend(effect.map(|effect| Unprocessed { record, measure, effect }));
+    }
+    let (open, gone) = missing.into_iter().partition(|it| it.record.survival == Survival::InLog);
+    check.with::<Unprocessed<'_>>(gone).with_unfinished(model, group, open)
+}
+
+/// `processed-at-most-once`, `effect-at-most-once`: no record is done twice.
+///
+/// *Examines* every record that the group did. Processing is repeated if a handler finishes the record at one offset twice,
+/// also in a transaction that is aborted, or finishes two copies that the group itself sent to a retry topic. An effect is
+/// repeated if a piece of work has it twice from any of its copies, or has both an alternative effect and the required
+/// ones. A sink that upserts by offset shows one effect for each offset.
+///
+/// *Does not check* effects that the history cannot show, such as a printed line that was still in the program's buffer when
+/// it was killed.
+pub fn at_most_once<'a>(model: &'a Model<'a>, group: &'a str, measure: Measure) -> Check<'a> {
+    let sink = sink(model, group);
+    if measure == Measure::Effects && sink == EffectKind::None {
+        return Check::unknown(Unknown::NoEffect);
+    }
+    let mut check = Check::default();
+    let mut repeated = Vec::new();
+    for record in model.ledgers.seen_by(group) {
+        let events = measure.of(record.entry);
+        check.checked += u64::from(!events.is_empty());
+        let twice = match measure {
+            Measure::Processing => events.first_chunk().copied(),
+            Measure::Effects if sink == EffectKind::Upsert => None,
+            Measure::Effects => model.repeated_effect(group, events),
+        };
+        repeated.extend(twice.map(|done| Repeated { record, measure, done }));
+    }
+    let mut works: Vec<_> =
+        model.ledgers.works(group).into_values().filter(|it| it.len() > 1).collect();
+    works.sort_by_key(|copies| (copies[0].partition, copies[0].offset));
+    let copied = works.iter().flat_map(|copies| {
+        (1..copies.len()).filter_map(|later| {
+            let mut earlier = copies[..later].iter();
+            earlier.find_map(|earlier| both_done(model, group, measure, [*earlier, copies[later]]))
+        })
+    });
+    check.with(repeated).with(copied.collect())
+}
+
+/// Returns how two copies of one piece of work repeat each other, if they do.
+fn both_done<'a>(
+    model: &Model<'_>,
+    group: &str,
+    measure: Measure,
+    [one, other]: [Seen<'a>; 2],
+) -> Option<CopyRepeated<'a>> {
+    let [first, second] = [one, other].map(|copy| measure.of(copy.entry));
+    let is_forwarded = [one, other]
+        .iter()
+        .filter_map(|it| it.entry.record.as_ref())
+        .any(|id| model.ledgers.original(group, id) != id);
+    let mut pairs = first.iter().flat_map(|a| second.iter().map(move |b| [*a, *b]));
+    let [a, b] = match measure {
+        Measure::Processing => pairs.next().filter(|_| is_forwarded)?,
+        Measure::Effects => pairs.find(|[a, b]| {
+            model.kind_of_effect(*a) == model.kind_of_effect(*b)
+                || (model.is_alternative(group, *a)
+                    && model.missing_effect(group, second).is_none())
+                || (model.is_alternative(group, *b) && model.missing_effect(group, first).is_none())
+        })?,
+    };
+    Some(CopyRepeated { measure, copies: [(one, a), (other, b)] })
+}
+
+/// `no-commit-passes-unprocessed`: no commit covers a record that was not finished.
+///
+/// *Examines* each accepted commit that moves the group on, and in it each readable record since the group's first
+/// position. A record is finished if a handler has finished any copy of it, or if its copy in a retry topic is
+/// acknowledged. Work of a real program whose outputs were all aborted is not finished.
+///
+/// *Excludes* `offset-reused`.
+///
+/// *Does not check* whether the record is done later, nor records that the log no longer has.
+pub fn no_commit_passes_unprocessed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+    let works = LazyCell::new(|| model.ledgers.works(group));
+    Check::at_end(model, || {
+        let mut check = Check::default();
+        let mut ahead = Vec::new();
+        for (_, partition) in model.commits.keys().filter(|(name, _)| *name == group) {
+            let Some(log) = model.logs.get(partition) else { continue };
+            let incarnation = model.incarnations.last(partition);
+            let mut from = model.first_position(group, partition, incarnation).unwrap_or_default();
+            for commit in model.commits_in(group, partition, incarnation) {
+                check.checked += u64::from(commit.upto > from);
+                let mut offsets = Vec::new();
+                for record in log.between(from, commit.upto) {
+                    let Some(id) = record.id.as_ref() else { continue };
+                    let own = model.ledgers.entry(group, partition, record.offset, Some(id));
+                    if !model.may_read(group, partition, record.offset)
+                        || own.is_some_and(|own| is_finished(model, group, own, commit.event))
+                    {
+                        continue;
+                    }
+                    let mut copies =
+                        works.get(&model.ledgers.work_of(group, id)).into_iter().flatten();
+                    if model.sent(id).is_some_and(|sent| sent >= commit.event) {
+                        check.exclude(Exemption::OffsetReused);
+                    } else if !copies
+                        .any(|copy| is_done_before(model, group, copy.entry, commit.event))
+                    {
+                        offsets.push(record.offset);
+                    }
+                }
+                ahead.extend((!offsets.is_empty()).then_some(CommitAhead {
+                    partition,
+                    commit: *commit,
+                    offsets,
+                }));
+                from = from.max(commit.upto);
+            }
+        }
+        check.with(ahead)
+    })
+}
+
+fn is_done_before(model: &Model<'_>, group: &str, entry: &Entry, commit: EventId) -> bool {
+    let is_aborted = is_program(model, group)
+        && entry.effects.is_empty()
+        && !entry.outputs.is_empty()
+        && entry.outputs.iter().all(|output| model.transactions.may_be_aborted(output));
+    !is_aborted && entry.processed.first().is_some_and(|first| *first < commit)
+}
+
+fn is_finished(model: &Model<'_>, group: &str, entry: &Entry, commit: EventId) -> bool {
+    is_done_before(model, group, entry, commit)
+        || entry.outputs.iter().any(|output| is_forwarded_before(model, group, output, commit))
+}
+
+fn is_forwarded_before(model: &Model<'_>, group: &str, output: &RecordId, commit: EventId) -> bool {
+    model.ledgers.original(group, output) != output
+        && model.ack_of(output).is_some_and(|acked| acked.event < commit)
+}

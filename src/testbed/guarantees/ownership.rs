@@ -1,0 +1,283 @@
+//! The members that own a group's partitions, and what a rebalance does to them.
+
+use retrial_history::{ClientEvent, Event, EventId, GroupChange, OffsetReach, Outcome};
+use retrial_history::{RemovalReason, TrialEvent};
+use retrial_model::{Assignment, CommitCall, Holding, Join, Model};
+use retrial_plan::Exemption;
+use retrial_types::{SortedMap, TopicPartition};
+
+use crate::anomalies::{AssignedTwice, NeedlessStop, OwnedTwice, RevokedLate};
+use crate::anomalies::{StaticRebalance, ZombieCommit};
+use crate::check::Check;
+
+/// `one-owner`: in each generation a partition has one owner.
+///
+/// *Examines* each partition in each assignment of a coordinator, where a member of KIP-848 owns a partition until it has
+/// revoked it, and in each assignment that a member received. In a classic group a member of a generation must also have
+/// revoked a partition before that generation gives it to another (KIP-429).
+///
+/// *Excludes* `static-member-absent`.
+///
+/// *Does not check* when a real program revokes a partition, which the wire does not show, nor members of older generations
+/// that still work: `losers-cannot-commit` fences those.
+pub fn one_owner<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+    let log = model.group(group);
+    let mut check = Check::default();
+    let mut assigned = Vec::new();
+    for decision in log.decisions.iter().copied() {
+        let (owners, revoking) = match decision.kind.group() {
+            Some((_, GroupChange::Generation { owners, .. })) => (owners, &[][..]),
+            Some((_, GroupChange::Reconciling { owners, revoking, .. })) => (owners, &revoking[..]),
+            _ => continue,
+        };
+        check.checked += owners.len() as u64;
+        let mut given = SortedMap::new();
+        for (partition, owner) in revoking.iter().chain(owners) {
+            let other = given.insert(partition, &**owner);
+            assigned.extend(other.map(|other| AssignedTwice {
+                decision,
+                partition,
+                owners: [other, owner],
+            }));
+        }
+    }
+    let mut firsts: SortedMap<(i32, &TopicPartition), Join<'_>> = SortedMap::new();
+    let mut owned = Vec::new();
+    for (join, partition) in
+        log.joins.iter().flat_map(|join| join.partitions.iter().map(move |it| (*join, it)))
+    {
+        check.checked += 1;
+        let first = firsts.entry((join.generation, partition)).or_insert(join);
+        let (from, to) = (first.event.id, join.event.id);
+        let has_stopped = model.stop_after(&first.event.node, from).is_some_and(|stop| stop < to);
+        if has_stopped || model.was_emptied(group, from, to) {
+            *first = join;
+        } else if first.event.node != join.event.node {
+            owned.push(OwnedTwice { partition, joins: [*first, join] });
+        }
+    }
+    let late = late_revocations(model, group, &mut check);
+    check.with(late).with(assigned).with(owned)
+}
+
+fn assignments<'a>(
+    model: &'a Model<'a>,
+    group: &str,
+    until: EventId,
+) -> &'a [(EventId, Assignment)] {
+    model.groups.get(group).map_or(&[], |it| it.assignments.until(until))
+}
+
+fn is_revocation(event: &Event) -> bool {
+    matches!(event.kind.client(), Some(ClientEvent::Revoked { .. }))
+}
+
+fn late_revocations<'a>(
+    model: &'a Model<'a>,
+    group: &'a str,
+    check: &mut Check<'a>,
+) -> Vec<RevokedLate<'a>> {
+    let Some(setup) = model.history.setup.groups.get(group).filter(|it| !it.program) else {
+        return Vec::new();
+    };
+    let log = model.group(group);
+    let holdings =
+        log.holdings.iter().flat_map(|(partition, all)| all.iter().map(move |it| (*partition, it)));
+    let late = holdings.filter_map(|(partition, holding)| {
+        let revoked = holding.ended.filter(|it| is_revocation(it))?;
+        let (assigned, assignment) =
+            assignments(model, group, revoked.id).iter().rfind(|(_, it)| it.is_complete)?;
+        let (_, owner) = assignment
+            .owners
+            .iter()
+            .find(|(it, owner)| it == partition && *owner != revoked.node)?;
+        // It was a member of that generation only if it goes on to receive its part of it.
+        let join = log
+            .joins
+            .iter()
+            .find(|it| it.event.id > revoked.id && it.event.node == revoked.node)?;
+        let mut withdrawals = log.withdrawals.iter().filter(|it| it.node == revoked.node);
+        let has_left = withdrawals.any(|it| (revoked.id..join.event.id).contains(&it.id));
+        let generation = assignment.generation;
+        (join.generation == generation && !has_left).then_some(RevokedLate {
+            partition,
+            assigned: *assigned,
+            generation,
+            owner,
+            revoked,
+        })
+    });
+    let (absent, late): (Vec<_>, _) =
+        late.partition(|it| setup.instance_ids.contains_key(&it.revoked.node));
+    absent.iter().for_each(|_| check.exclude(Exemption::StaticMemberAbsent));
+    late
+}
+
+/// `losers-cannot-commit`: a member cannot commit for a partition that it still takes for its own, once a member of a later
+/// generation has joined with that partition.
+///
+/// *Examines* every commit that ended. *Excludes* `empty-group`. *Does not check* offsets in transactions.
+pub fn losers_cannot_commit<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+    let mut check = Check::default();
+    let mut zombies = Vec::new();
+    for call in &model.group(group).commit_calls {
+        let Some((ended, outcome)) = call.ended else { continue };
+        let lost = (*outcome == Outcome::Ok).then(|| lost_partition(model, group, call)).flatten();
+        let subject = match lost {
+            Some((_, own, _)) if model.was_emptied(group, own, ended) => Err(Exemption::EmptyGroup),
+            lost => Ok(lost),
+        };
+        zombies.extend(check.examine(subject).flatten().map(|(partition, _, winner)| {
+            ZombieCommit {
+                partition,
+                winner,
+                sent: call.invoked,
+                accepted: model.history.event(ended),
+            }
+        }));
+    }
+    check.with(zombies)
+}
+
+/// Returns a partition of the commit that its member had lost unawares, with its own last join and that of the winner.
+fn lost_partition<'a>(
+    model: &'a Model<'a>,
+    group: &str,
+    call: &CommitCall<'a>,
+) -> Option<(&'a TopicPartition, EventId, &'a Event)> {
+    let log = model.group(group);
+    let before = &log.joins[..log.joins.partition_point(|it| it.event.id < call.invoked)];
+    let (own, later) =
+        before[before.iter().rposition(|it| it.event.node == *call.member)?..].split_first()?;
+    call.offsets.iter().find_map(|OffsetReach { partition, .. }| {
+        let winner = later
+            .iter()
+            .find(|it| it.generation > own.generation && it.partitions.contains(partition))?;
+        let mut holdings = log.holdings.get(partition)?.iter();
+        let is_held = holdings.any(|it| it.began.node == *call.member && it.includes(call.invoked));
+        is_held.then_some((partition, own.event.id, winner.event))
+    })
+}
+
+/// `only-moved-partitions-stop`: in a rebalance a member revokes only the partitions that it does not keep. The eager
+/// protocol does not promise this.
+///
+/// *Examines* each time that a partition got its next holder. It is a violation if that is the same process, which had
+/// revoked it while the coordinator still assigned it there, and had stayed in the group.
+pub fn only_moved_partitions_stop<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+    let mut check = Check::default();
+    let mut needless = Vec::new();
+    for (partition, holdings) in model.group(group).holdings.iter() {
+        for pair in holdings.windows(2) {
+            check.checked += 1;
+            needless.extend(needless_stop(model, group, partition, [pair[0], pair[1]]));
+        }
+    }
+    check.with(needless)
+}
+
+fn needless_stop<'a>(
+    model: &'a Model<'a>,
+    group: &str,
+    partition: &'a TopicPartition,
+    [earlier, next]: [Holding<'a>; 2],
+) -> Option<NeedlessStop<'a>> {
+    let revoked = earlier.ended.filter(|it| it.node == next.began.node && is_revocation(it))?;
+    let between = revoked.id..next.began.id;
+    let mut withdrawals =
+        model.group(group).withdrawals.iter().filter(|it| it.node == revoked.node);
+    let has_left = withdrawals.any(|it| between.contains(&it.id))
+        || model.stops(&revoked.node).any(|(stop, _)| between.contains(&stop));
+    let (_, assignment) = assignments(model, group, revoked.id).last()?;
+    let is_own =
+        assignment.owners.iter().any(|(it, owner)| it == partition && *owner == revoked.node);
+    (is_own && !has_left).then_some(NeedlessStop { partition, revoked, next })
+}
+
+/// `static-members-keep-partitions`: a static member that restarts within its session gets the same generation and
+/// partitions again (KIP-345).
+///
+/// *Examines* each restart between two joins of such a member. *Excludes* `disturbed-restart`.
+pub fn static_members_keep_partitions<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+    let mut check = Check::default();
+    let mut moved = Vec::new();
+    let statics =
+        model.history.setup.groups.get(group).into_iter().flat_map(|it| it.instance_ids.keys());
+    for member in statics {
+        for (stop, _) in model.stops(member) {
+            let joins = model.group(group).joins.iter().filter(|it| it.event.node == *member);
+            let before = joins.clone().rfind(|it| it.event.id < stop);
+            let Some((before, after)) = before.zip(joins.clone().find(|it| it.event.id > stop))
+            else {
+                continue;
+            };
+            let restart = StaticRebalance {
+                before: before.event,
+                stop: model.history.event(stop),
+                after: after.event,
+            };
+            let subject = match is_disturbed(model, group, before.generation, &restart) {
+                true => Err(Exemption::DisturbedRestart),
+                false => Ok(restart),
+            };
+            moved.extend(check.examine(subject).filter(|it| it.before.kind != it.after.kind));
+        }
+    }
+    check.with(moved)
+}
+
+/// True if anything but this restart may have changed the group since the member's last join.
+fn is_disturbed(
+    model: &Model<'_>,
+    group: &str,
+    generation: i32,
+    restart: &StaticRebalance<'_>,
+) -> bool {
+    let StaticRebalance { before, stop, after } = *restart;
+    let settled = assignments(model, group, stop.id).iter().rfind(|(_, it)| it.is_complete);
+    let Some((since, _)) = settled.filter(|(_, it)| it.generation == generation) else {
+        return true;
+    };
+    let window = before.id.min(*since)..after.id;
+    let setup = &model.history.setup;
+    // A rolling deploy reaches this member some time after its step.
+    let started = model.stops(&stop.node).rfind(|(it, _)| *it < stop.id).map(|(it, _)| it);
+    let deploys = started.unwrap_or_default().min(window.start)..window.end;
+    let is_deployed = model.steps.iter().any(|event| {
+        matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. })
+            if deploys.contains(&event.id) && setup.groups[group].reconfigured_by.contains(step))
+    });
+    let mut partitions =
+        model.incarnations.all().filter(|(it, _)| model.topics_of(group).contains(&it.topic.0));
+    let has_other_topics = partitions.any(|(_, it)| {
+        it.assigned.now().is_some() && window.contains(&it.created())
+            || it.deleted_before(window.end).is_some_and(|deleted| window.contains(&deleted))
+    });
+    // The moment at which the coordinator last handled this restart.
+    let mut own = None;
+    let mut decisions = model.group(group).decisions.iter().filter(|it| window.contains(&it.id));
+    let has_changed = decisions.any(|event| match model.decided(event, group) {
+        Some(GroupChange::MemberJoined { client, .. })
+            if *client == stop.node && event.id > stop.id =>
+        {
+            own = Some(event.at);
+            false
+        }
+        Some(GroupChange::MemberLeft { client, reason: RemovalReason::Left(_), .. })
+            if *client == stop.node && event.id > *since =>
+        {
+            own = Some(event.at);
+            false
+        }
+        Some(GroupChange::RebalanceStarted { .. }) => own != Some(event.at),
+        Some(
+            GroupChange::MemberJoined { .. }
+            | GroupChange::MemberLeft { .. }
+            | GroupChange::Loaded { .. },
+        ) => true,
+        // The logs of Apache Kafka do not show why a group rebalances.
+        Some(GroupChange::Generation { .. }) => setup.apache_kafka && event.id > *since,
+        _ => false,
+    });
+    is_deployed || has_other_topics || has_changed
+}

@@ -1,0 +1,179 @@
+//! The committed offsets of a group, and whether it gets to the end.
+
+use retrial_history::{ClientEvent, Event, EventId, GroupChange, OUT_OF_RANGE, PositionReason};
+use retrial_model::Model;
+use retrial_plan::Exemption;
+use retrial_types::{Offset, TopicPartition};
+
+use crate::anomalies::{CommitLost, ForeignCommit, Lagging, Unsettled};
+use crate::check::{Check, Unknown};
+
+/// `positions-follow-commits`: each member starts at the group's last accepted commit, and only members commit.
+///
+/// *Examines* each position that a member takes from its coordinator or from `auto.offset.reset`. It must be the commit
+/// that was in force when the member joined, or one accepted since. Also each accepted commit, whose client must be a member.
+///
+/// *Excludes* `application-seek`, `offset-out-of-range`, `commit-in-doubt` and `empty-group`.
+///
+/// *Does not check* positions after a truncation, which KIP-320 sets.
+pub fn positions_follow_commits<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+    let mut check = Check::default();
+    let mut foreign = Vec::new();
+    for write in &model.group(group).offset_writes {
+        let subject = if write.members.is_empty() { Err(Exemption::EmptyGroup) } else { Ok(write) };
+        let write = check
+            .examine(subject)
+            .filter(|it| it.members.iter().all(|member| **member != *it.client));
+        foreign.extend(write.map(|write| ForeignCommit { write }));
+    }
+    let of_group = model.positions.iter().filter(|((name, _), _)| *name == group);
+    let mut positions: Vec<&Event> = of_group.flat_map(|(_, events)| events).copied().collect();
+    positions.sort_by_key(|event| event.id);
+    let mut lost = Vec::new();
+    for event in positions {
+        if let Some(ClientEvent::PositionSet { partition, offset, why }) = event.kind.client()
+            && !matches!(why, PositionReason::LogTruncated | PositionReason::Unhandled)
+        {
+            lost.extend(
+                check
+                    .examine(missed_commit(model, group, event, (partition, *offset), *why))
+                    .flatten(),
+            );
+        }
+    }
+    check.with(foreign).with(lost)
+}
+
+/// Returns the commit at which the member should have started, if it did not.
+fn missed_commit<'a>(
+    model: &'a Model<'a>,
+    group: &'a str,
+    position: &'a Event,
+    (partition, offset): (&'a TopicPartition, Offset),
+    why: PositionReason,
+) -> Result<Option<CommitLost<'a>>, Exemption> {
+    let asked = model.joined_or_started(group, &position.node, position.id);
+    let mut errors =
+        model.group(group).errors.iter().filter(|it| (asked..position.id).contains(&it.id));
+    if why == PositionReason::Seek {
+        return Err(Exemption::ApplicationSeek);
+    }
+    if why.is_reset() && errors.any(|it| it.node == position.node && it.kind.is_error(OUT_OF_RANGE))
+    {
+        return Err(Exemption::OffsetOutOfRange);
+    }
+    // The commits since the member asked, and the last one before that.
+    let mut current: Vec<(EventId, Offset)> = Vec::new();
+    for commit in model.accepted_commits(group, partition, position.id).rev() {
+        current.push(commit);
+        if commit.0 <= asked {
+            break;
+        }
+    }
+    let Some((accepted, last)) = current.first().copied() else { return Ok(None) };
+    let is_right = match why {
+        PositionReason::Committed => current.iter().any(|(_, upto)| *upto == offset),
+        _ => current.iter().all(|(event, _)| *event > asked),
+    };
+    if is_right {
+        return Ok(None);
+    }
+    if why == PositionReason::Committed
+        && model.may_be_committed(group, (partition, offset), position.id)
+    {
+        return Err(Exemption::CommitInDoubt);
+    }
+    Ok(Some(CommitLost {
+        group,
+        commit: (partition, last),
+        accepted,
+        found: (Some(offset), position),
+    }))
+}
+
+/// Returns the accepted commits for a topic or partition that are not in force at the end.
+pub(crate) fn lost_final_commits<'a>(
+    model: &'a Model<'a>,
+    of: &str,
+    check: &mut Check<'a>,
+) -> Vec<CommitLost<'a>> {
+    let mut lost = Vec::new();
+    for ((group, partition), (end, offset)) in &model.final_commits {
+        let last = model.accepted_commits(group, partition, *end).next_back();
+        let wrong = last.filter(|(_, last)| Model::is_of(partition, of) && *offset != Some(*last));
+        let Some((accepted, last)) = wrong else { continue };
+        if offset.is_some_and(|it| model.may_be_committed_last(group, (partition, it), *end)) {
+            check.exclude(Exemption::CommitInDoubt);
+        } else {
+            let found = (*offset, model.history.event(*end));
+            lost.push(CommitLost { group, commit: (partition, last), accepted, found });
+        }
+    }
+    lost
+}
+
+/// `lag-drains`: after all faults have ended, the group has committed every readable record of its topics.
+///
+/// *Examines* each partition's log at the end. A group without a commit has reached the offset at which it last started; a
+/// share group, the first record that is not accepted, rejected or archived. If the trial stopped waiting for the group, a
+/// lag is unknown.
+///
+/// *Does not check* that the records were processed, nor how long it took.
+pub fn lag_drains<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+    Check::at_end(model, || {
+        if reads_alone(model, group) {
+            return Check::unknown(Unknown::NoGroup);
+        }
+        let mut check = Check::default();
+        let mut lagging = Vec::new();
+        let topics = model.topics_of(group);
+        for (partition, log) in model.logs.iter().filter(|(it, _)| topics.contains(&it.topic.0)) {
+            check.checked += 1;
+            let reached = reached(model, group, partition).unwrap_or_default();
+            let mut left = log.between(reached, log.end).iter().map(|record| record.offset);
+            let next = left.find(|offset| model.may_read(group, partition, *offset));
+            lagging.extend(next.map(|next| Lagging { next: (partition, next), reached }));
+        }
+        check.with_unfinished(model, group, lagging)
+    })
+}
+
+/// True if a real program has received records, and has neither joined its group nor committed anything.
+fn reads_alone(model: &Model<'_>, group: &str) -> bool {
+    use GroupChange::{MemberJoined, OffsetsCommitted};
+    let mut decisions = model.group(group).decisions.iter().filter_map(|event| event.kind.group());
+    model.history.setup.groups.get(group).is_some_and(|group| group.program)
+        && model.ledgers.group(group).is_some()
+        && !decisions
+            .any(|(_, change)| matches!(change, MemberJoined { .. } | OffsetsCommitted { .. }))
+}
+
+fn reached(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Option<Offset> {
+    if let Some(share) = model.shares.get(group) {
+        return share.starts.get(partition).copied();
+    }
+    model.last_commit(group, partition).or_else(|| {
+        let start =
+            model.positions_in(group, partition, model.incarnations.last(partition)).last()?;
+        match start.kind.client()? {
+            ClientEvent::PositionSet { offset, .. } => Some(*offset),
+            _ => None,
+        }
+    })
+}
+
+/// `group-settles`: after all faults have ended, the group is `Stable`, or has no members.
+///
+/// *Examines* its state at the end. *Does not check* that every partition has an owner: `lag-drains` shows that.
+pub fn group_settles<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+    let mut check = Check::default();
+    let Some((event, state)) = model.final_states.get(group).copied() else {
+        return check.or_unknown(model.no_end().map(Unknown::NoEnd));
+    };
+    check.checked = 1;
+    match state {
+        "Stable" | "Empty" | "Dead" => check,
+        "Unknown" => Check::unknown(Unknown::RebalanceNotShown),
+        _ => check.with_unfinished(model, group, vec![Unsettled { state, event }]),
+    }
+}

@@ -1,0 +1,183 @@
+//! The records that polls return.
+
+use retrial_history::{ClientEvent, Delivery, Event, EventId, PositionReason, RecordId};
+use retrial_model::{Acked, Model, may_remove};
+use retrial_plan::Exemption;
+use retrial_types::{Offset, SortedMap};
+use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
+
+use crate::anomalies::{Logged, OffsetReused, Place, ReadVanished, Rewound, Skipped};
+use crate::anomalies::{StartedPast, Survival};
+use crate::{check::Check, progress, required};
+
+/// A delivery with its poll, and the position that its consumer had had since an event, if any.
+type Read<'a> = (&'a Event, &'a Delivery, Option<(Offset, EventId)>);
+
+fn reads<'a>(model: &'a Model<'a>, group: &'a str) -> impl Iterator<Item = Read<'a>> {
+    model.group(group).polls.iter().flat_map(move |poll| {
+        let mut in_poll = SortedMap::new();
+        poll.kind.polled().iter().map(move |record| {
+            let position = in_poll.insert(&record.partition, (record.offset + 1, poll.id));
+            (
+                *poll,
+                record,
+                position.or_else(|| model.position(&poll.node, &record.partition, poll.id)),
+            )
+        })
+    })
+}
+
+/// `monotone-polls`: a consumer gets rising offsets, until its next assignment, reset or seek.
+///
+/// *Examines* every delivered record against its consumer's position. *Does not check* where a position begins:
+/// `positions-follow-commits` does.
+pub fn monotone_polls<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+    let mut check = Check::default();
+    let mut rewound = Vec::new();
+    for (poll, record, position) in reads(model, group) {
+        check.checked += 1;
+        let position = position.filter(|(next, _)| record.offset < *next);
+        rewound.extend(position.map(|position| Rewound { poll, record, position }));
+    }
+    check.with(rewound)
+}
+
+/// `no-skip`: the group skips no record.
+///
+/// *Examines* every delivered record for a gap before it in which the log has readable records, and every
+/// [required](required::records) record that the group never received although a member started after it.
+///
+/// *Excludes* `application-seek`.
+///
+/// *Does not check* records that Kafka lost, nor those that the group has not reached: `processed-at-least-once` does.
+pub fn no_skip<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+    Check::at_end(model, || {
+        let mut check = Check::default();
+        let mut skipped = Vec::new();
+        let mut in_gaps = HashSet::default();
+        for (poll, record, position) in reads(model, group) {
+            check.checked += 1;
+            let Some(position) = position.filter(|(next, _)| *next < record.offset) else {
+                continue;
+            };
+            let Some(log) = model.logs.get(&record.partition) else { continue };
+            let gap = log.between(position.0, record.offset).iter().map(|it| it.offset);
+            let offsets: Vec<_> =
+                gap.filter(|it| model.may_read(group, &record.partition, *it)).collect();
+            in_gaps.extend(offsets.iter().map(|offset| (&record.partition, *offset)));
+            skipped.extend((!offsets.is_empty()).then_some(Skipped {
+                poll,
+                record,
+                position,
+                offsets,
+            }));
+        }
+        let mut passed = Vec::new();
+        for record in required::records(model, group).flatten() {
+            let Acked { partition, offset, record: id, event } = *record.acked;
+            if record.survival == Survival::Lost
+                || model.ledgers.entry(group, partition, offset, Some(id)).is_some()
+                || in_gaps.contains(&(partition, offset))
+            {
+                continue;
+            }
+            let incarnation = model.incarnations.at(partition, event);
+            let mut positions = model.positions_in(group, partition, incarnation);
+            match positions.find_map(|it| Some((it, starts_after(it, offset)?))) {
+                Some((_, PositionReason::Seek)) => check.exclude(Exemption::ApplicationSeek),
+                Some((position, _)) => passed.push(StartedPast { record, position }),
+                None => {}
+            }
+        }
+        check.with(passed).with(skipped)
+    })
+}
+
+fn starts_after(position: &Event, record: Offset) -> Option<PositionReason> {
+    match position.kind.client()? {
+        ClientEvent::PositionSet { offset, why, .. } => (*offset > record).then_some(*why),
+        _ => None,
+    }
+}
+
+/// `offsets-agree`: all clients see the same record at an offset, and committed offsets stay.
+///
+/// *Examines* every acknowledgement, delivery and record of the final log in a topic or partition; a recreated topic has
+/// offsets of its own. Also each group's committed offset at the end, which must be the last one that was accepted.
+///
+/// *Excludes* `commit-in-doubt`. *Does not check* that the log still has a record: `acked-records-survive` does.
+pub fn offsets_agree<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
+    let mut sightings: Vec<(EventId, Place<'_>, &RecordId)> = Vec::new();
+    sightings.extend(model.acked.iter().map(|it| (it.event, (it.partition, it.offset), it.record)));
+    for group in model.history.setup.groups.keys() {
+        let delivered = model.delivered_to(group);
+        sightings.extend(delivered.map(|(poll, it, id)| (poll.id, (&it.partition, it.offset), id)));
+    }
+    for (partition, log) in &model.logs {
+        let records = log.records.iter();
+        sightings.extend(
+            records.filter_map(|it| Some((log.event, (*partition, it.offset), it.id.as_ref()?))),
+        );
+    }
+    sightings
+        .retain(|(_, (partition, offset), _)| Model::is_of(partition, of) && *offset >= Offset(0));
+    sightings.sort_by_key(|(event, ..)| *event);
+    let mut firsts = HashMap::default();
+    let mut reused = Vec::new();
+    for (event, place, id) in sightings {
+        let since = model.there_since(id, event);
+        let created = model.incarnations.at(place.0, since).created();
+        let first = *firsts.entry((place, created)).or_insert((id, since));
+        reused.extend((first.0 != id).then_some(OffsetReused {
+            place,
+            first,
+            second: (id, event),
+        }));
+    }
+    let mut check = Check::default();
+    check.checked = firsts.len() as u64;
+    let lost = progress::lost_final_commits(model, of, &mut check);
+    check.with(reused).with(lost)
+}
+
+/// `committed-reads-stable`: a record that the group has read stays in the log, and no offset returns two records.
+///
+/// *Examines* every delivered record. *Excludes* `deleted-by-policy` and `superseded-by-compaction`. The broker's
+/// invariants add that no read was above the high watermark.
+pub fn committed_reads_stable<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+    Check::at_end(model, || {
+        let mut check = Check::default();
+        let mut firsts: HashMap<Place<'_>, (&RecordId, &Event)> = HashMap::default();
+        let mut vanished = Vec::new();
+        for (poll, Delivery { partition, offset, .. }, id) in model.delivered_to(group) {
+            let place = (partition, *offset);
+            let incarnation = model.incarnations.at(partition, model.there_since(id, poll.id));
+            let log = model
+                .logs
+                .get(partition)
+                .filter(|log| *offset >= log.start && !incarnation.is_deleted());
+            let there = log.and_then(|log| log.at(*offset)?.id.as_ref());
+            let read = Acked { record: id, partition, offset: *offset, event: poll.id };
+            let kept = match log {
+                None => Err(Exemption::DeletedByPolicy),
+                Some(_) if there.is_none() && may_remove(model, &read) => {
+                    Err(Exemption::SupersededByCompaction)
+                }
+                Some(log) => Ok(log),
+            };
+            let Some(log) = check.examine(kept) else { continue };
+            let (first, first_poll) = *firsts.entry(place).or_insert((id, poll));
+            let now = match first != id {
+                true => (Some(id), poll.id),
+                false if there != Some(id) && first_poll.id == poll.id => (there, log.event),
+                false => continue,
+            };
+            vanished.push(ReadVanished {
+                read: Logged { place, id: first },
+                poll: first_poll,
+                now,
+            });
+        }
+        check.with(vanished)
+    })
+}

@@ -1,0 +1,78 @@
+//! Defines which records a group must do.
+
+use retrial_history::{Fate, TransactionResult};
+use retrial_model::{Acked, Model, has_old_value, tombstone_removal};
+use retrial_plan::Exemption;
+use retrial_types::Offset;
+
+use crate::anomalies::{Required, Survival};
+
+/// Returns each acknowledged record of the group's topics: as required, or with the exemption that leaves it out.
+///
+/// A record stays required if Kafka lost it, and if it was deleted after the group had begun to read: its producer was
+/// promised it, and the group never saw it.
+///
+/// *Excludes* `acks-zero`, `outside-assignment`, `copy-in-retry-topic`, `superseded-by-compaction`, `tombstone-expired`
+/// (unless the group has an older value of the key), `uncommitted-transaction`, `deleted-before-start` and `after-read-back`.
+///
+/// *Does not check* records whose producer got no acknowledgement, even if they are in the log.
+pub fn records<'a>(
+    model: &'a Model<'a>,
+    group: &'a str,
+) -> impl Iterator<Item = Result<Required<'a>, Exemption>> {
+    let topics = model.topics_of(group);
+    let in_topics = model.acked.iter().filter(move |acked| {
+        topics.contains(&acked.partition.topic.0) && !model.is_leaderless(acked.partition)
+    });
+    in_topics.map(move |acked| Ok(Required { acked, survival: survival(model, group, acked)? }))
+}
+
+fn survival(model: &Model<'_>, group: &str, acked: &Acked<'_>) -> Result<Survival, Exemption> {
+    let Acked { record, partition, offset, event } = *acked;
+    let incarnation = model.incarnations.at(partition, event);
+    if offset < Offset(0) {
+        return Err(Exemption::AcksZero);
+    }
+    if model.history.setup.groups[group].reader
+        && model.first_position(group, partition, incarnation).is_none_or(|first| offset < first)
+    {
+        return Err(Exemption::OutsideAssignment);
+    }
+    if model.ledgers.original(group, record) != record {
+        return Err(Exemption::CopyInRetryTopic);
+    }
+    if model.is_superseded(acked) {
+        return Err(Exemption::SupersededByCompaction);
+    }
+    if model.is_in_log(acked) {
+        return of_logged(model, acked);
+    }
+    if model.transactions.may_be_aborted(record) {
+        return Err(Exemption::UncommittedTransaction);
+    }
+    if let Some(removal) = tombstone_removal(model, acked) {
+        let is_needed = has_old_value(model, group, acked);
+        return is_needed.then_some(Survival::Deleted(removal)).ok_or(Exemption::TombstoneExpired);
+    }
+    match incarnation.deletion_of(offset) {
+        Some(deletion) => match model.beginning(group, partition, incarnation) {
+            Some(began) if offset >= began => Ok(Survival::Deleted(deletion)),
+            _ => Err(Exemption::DeletedBeforeStart),
+        },
+        None if model.is_after_read_back(acked) => Err(Exemption::AfterReadBack),
+        None => Ok(Survival::Lost),
+    }
+}
+
+/// A record of a transaction is required if the log has committed it, or if its producer was told so.
+fn of_logged(model: &Model<'_>, acked: &Acked<'_>) -> Result<Survival, Exemption> {
+    let fate = match model.fates.of_record(acked.partition, acked.offset) {
+        None | Some(Fate::Committed) => return Ok(Survival::InLog),
+        Some(fate) => fate,
+    };
+    match model.transactions.of_record(acked.record).and_then(|it| it.told) {
+        Some((_, TransactionResult::Commit)) if fate == Fate::Aborted => Ok(Survival::Lost),
+        Some((told, TransactionResult::Commit)) if told < model.read_back => Ok(Survival::InLog),
+        _ => Err(Exemption::UncommittedTransaction),
+    }
+}

@@ -1,0 +1,273 @@
+//! Transactions: what a program did between `beginTransaction()` and the end of its call to commit or abort.
+//!
+//! A record *counts* if consumers with `read_committed` get it from the log at the end.
+
+use retrial_history::{EventId, Fate, RecordId};
+use retrial_model::{Model, Promise, Transaction};
+use retrial_plan::Exemption;
+use retrial_types::{Offset, SortedMap, SortedSet};
+use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
+
+use crate::anomalies::{AbortedCounts, CommittedWithFailure, Cycle, Dirty, DirtyRead, Hanging};
+use crate::anomalies::{Place, StuckStableOffset, Torn, TransactionOvertaken};
+use crate::check::Check;
+
+/// `transactions-atomic`: a transaction counts with all of its records or with none, as its program was told.
+///
+/// *Examines* each transaction with a record, of a producer or a group, or that wrote to a topic. One whose program never
+/// asked to commit it must not count. One whose commit got no response may count or not.
+///
+/// *Excludes* records as `acked-records-survive` does. *Does not check* its offsets: `effect-exactly-once` shows those.
+pub fn transactions_atomic<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
+    Check::at_end(model, || {
+        let mut check = Check::default();
+        let (mut incomplete, mut torn, mut aborted) = (Vec::new(), Vec::new(), Vec::new());
+        for transaction in model.transactions.all.iter().filter(|it| concerns(model, it, of)) {
+            let (mut counted, mut missing) = (Vec::new(), Vec::new());
+            for record in &transaction.sent {
+                let places = model.transactions.places(record);
+                match places
+                    .iter()
+                    .find(|(partition, offset)| model.fates.counts(partition, *offset))
+                {
+                    Some(place) => counted.push(*place),
+                    None => missing.extend(
+                        places.first().copied().or_else(|| lost(model, record, &mut check)),
+                    ),
+                }
+            }
+            let failed = transaction.sent.iter().find_map(|record| given_up(model, record));
+            check.checked += u64::from(!counted.is_empty() || !missing.is_empty());
+            match (transaction.promise(), failed) {
+                (Promise::Committed, Some(failed)) => {
+                    incomplete.push(CommittedWithFailure { transaction, failed })
+                }
+                (Promise::Aborted, _) if !counted.is_empty() => {
+                    aborted.push(AbortedCounts { transaction, counted })
+                }
+                (Promise::Committed, _) if !missing.is_empty() => {
+                    torn.push(Torn { transaction, missing })
+                }
+                (Promise::Unknown, _) if !missing.is_empty() && !counted.is_empty() => {
+                    torn.push(Torn { transaction, missing })
+                }
+                _ => {}
+            }
+        }
+        check.with(incomplete).with(torn).with(aborted)
+    })
+}
+
+fn concerns(model: &Model<'_>, transaction: &Transaction<'_>, of: &str) -> bool {
+    let mut places = transaction.sent.iter().flat_map(|record| model.transactions.places(record));
+    **transaction.node == *of
+        || model.group_of(transaction.node) == Some(of)
+        || places.any(|(partition, _)| Model::is_of(partition, of))
+}
+
+/// Returns the event by which a client gave up a record. For a real program that counts only if the record is in no log.
+fn given_up(model: &Model<'_>, record: &RecordId) -> Option<EventId> {
+    model
+        .given_up(record)
+        .filter(|_| !model.is_program(&record.producer) || !model.is_logged(record))
+}
+
+/// Returns the place of an acknowledged record that its log has lost.
+fn lost<'a>(model: &'a Model<'a>, record: &RecordId, check: &mut Check<'a>) -> Option<Place<'a>> {
+    let acked = model.ack_of(record).filter(|it| !model.is_leaderless(it.partition))?;
+    let is_lost = crate::logs::is_lost(model, &acked).inspect_err(|it| check.exclude(*it)).ok()?;
+    is_lost.then_some((acked.partition, acked.offset))
+}
+
+/// `read-committed`: the group gets no record of a transaction that is aborted or still open.
+///
+/// *Examines* every delivered record of a transaction. *Does not check* a delivery between the program's request to commit and
+/// the marker, if the transaction is then committed.
+pub fn read_committed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+    Check::at_end(model, || {
+        let mut check = Check::default();
+        let mut seen = HashSet::default();
+        let mut dirty = Vec::new();
+        for (poll, record, id) in model.delivered_to(group) {
+            let Some(transaction) = model.transactions.of_record(id) else { continue };
+            check.checked += 1;
+            let place = (&record.partition, record.offset);
+            // A truncated record has no fate.
+            let is_there = model.transactions.places(id).contains(&place);
+            let state = match model.fates.of_record(place.0, place.1).filter(|_| is_there) {
+                Some(Fate::Aborted) => Dirty::Aborted,
+                Some(Fate::Open) => Dirty::NeverEnded,
+                _ if transaction.promise() == Promise::Aborted => Dirty::Aborted,
+                _ if transaction.commit_asked.is_none_or(|asked| poll.id < asked) => {
+                    Dirty::StillOpen
+                }
+                _ => continue,
+            };
+            dirty.extend(seen.insert(place).then_some(DirtyRead {
+                poll,
+                record,
+                transaction,
+                state,
+            }));
+        }
+        check.with(dirty)
+    })
+}
+
+/// `transactions-in-order`: in each partition the transactions of one `transactional.id` follow each other in the order in
+/// which they began.
+///
+/// *Examines* every record of a transaction in the logs at the end, committed or not.
+pub fn transactions_in_order<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
+    Check::at_end(model, || {
+        let mut check = Check::default();
+        let mut late = Vec::new();
+        for (partition, log) in model.logs.iter().filter(|(it, _)| Model::is_of(it, of)) {
+            let mut latest: HashMap<&str, (&Transaction<'_>, Offset)> = HashMap::default();
+            for record in log.records {
+                let Some(own) = record.id.as_ref().and_then(|id| model.transactions.of_record(id))
+                else {
+                    continue;
+                };
+                check.checked += 1;
+                let overtaking = latest.entry(own.transactional_id).or_insert((own, record.offset));
+                if (overtaking.0.initialised, overtaking.0.begun) > (own.initialised, own.begun) {
+                    late.push(TransactionOvertaken {
+                        late: (own, (partition, record.offset)),
+                        overtaking: *overtaking,
+                    });
+                } else {
+                    *overtaking = (own, record.offset);
+                }
+            }
+        }
+        check.with(late)
+    })
+}
+
+/// Excludes an open transaction whose program was still busy with it while the logs were read back.
+fn unless_ongoing<'a>(model: &Model<'_>, place: Place<'a>) -> Result<Place<'a>, Exemption> {
+    let is_ongoing = model.logs.get(place.0).is_some_and(|log| place.1 >= log.end)
+        || model.transaction_at(place.0, place.1).is_some_and(|it| it.over > model.read_back);
+    if is_ongoing { Err(Exemption::AfterReadBack) } else { Ok(place) }
+}
+
+/// `no-hanging-transaction`: after all faults have ended, a marker follows every batch of a transaction.
+///
+/// *Examines* every such batch in the logs at the end. *Excludes* `after-read-back`.
+pub fn no_hanging_transaction<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
+    Check::at_end(model, || {
+        let mut check = Check::default();
+        let mut hanging = Vec::new();
+        for partition in model.last_stable.keys().filter(|it| Model::is_of(it, of)) {
+            for (batch, fate) in model.fates.batches(partition) {
+                let open =
+                    (*fate == Fate::Open).then(|| unless_ongoing(model, (partition, batch.base)));
+                let open = check.examine(open.transpose()).flatten();
+                hanging.extend(open.map(|place| Hanging { place, producer: batch.producer_id }));
+            }
+        }
+        check.with(hanging)
+    })
+}
+
+/// `last-stable-offset-advances`: after all transactions have ended, consumers with `read_committed` can read to the end.
+///
+/// *Examines* the last stable offset of each log with transactions. *Excludes* `after-read-back`.
+pub fn last_stable_offset_advances<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
+    Check::at_end(model, || {
+        let mut check = Check::default();
+        let mut stuck = Vec::new();
+        for (partition, (_, stable)) in
+            model.last_stable.iter().filter(|(it, _)| Model::is_of(it, of))
+        {
+            let log =
+                model.logs.get(partition).filter(|_| !model.fates.batches(partition).is_empty());
+            let Some(log) = log else { continue };
+            let open = (*stable < log.end).then(|| unless_ongoing(model, (partition, *stable)));
+            stuck.extend(
+                check.examine(open.transpose()).flatten().map(|place| StuckStableOffset { place }),
+            );
+        }
+        check.with(stuck)
+    })
+}
+
+/// The transactions that depend directly on each one, by their position in the list of all.
+type Graph = SortedMap<usize, SortedSet<usize>>;
+
+/// `no-read-cycle`: no transactions got records of each other, directly or through others (G1c in `jepsen.tests.kafka`).
+///
+/// *Examines* each pair of which one received a record of the other.
+pub fn no_read_cycle<'a>(model: &'a Model<'a>) -> Check<'a> {
+    let mut graph = Graph::new();
+    for (reader, transaction) in model.transactions.all.iter().enumerate() {
+        let records = transaction.received.iter().filter_map(|it| it.record.as_ref());
+        for writer in records.filter_map(|record| model.transactions.writer_of(record)) {
+            graph.entry(writer).or_default().insert(reader);
+        }
+    }
+    acyclic(model, &graph, true)
+}
+
+/// `no-write-cycle`: no transactions wrote to two partitions in opposite orders (G0). Kafka does not promise this.
+///
+/// *Examines* each pair whose committed records are neighbours in a log.
+pub fn no_write_cycle<'a>(model: &'a Model<'a>) -> Check<'a> {
+    Check::at_end(model, || {
+        let mut graph = Graph::new();
+        for (partition, log) in &model.logs {
+            let counted = log.records.iter().filter(|it| model.fates.counts(partition, it.offset));
+            let mut last = None;
+            for writer in counted.filter_map(|it| model.transactions.writer_of(it.id.as_ref()?)) {
+                if let Some(before) = last.replace(writer).filter(|before| *before != writer) {
+                    graph.entry(before).or_default().insert(writer);
+                }
+            }
+        }
+        acyclic(model, &graph, false)
+    })
+}
+
+fn acyclic<'a>(model: &'a Model<'a>, graph: &Graph, by_reads: bool) -> Check<'a> {
+    let mut check = Check::default();
+    check.checked = graph.values().map(|next| next.len() as u64).sum();
+    let found = cycle(graph).map(|cycle| Cycle {
+        transactions: cycle.iter().map(|it| &model.transactions.all[*it]).collect(),
+        by_reads,
+    });
+    check.with(Vec::from_iter(found))
+}
+
+/// Returns a cycle of the graph, if it has one.
+fn cycle(graph: &Graph) -> Option<Vec<usize>> {
+    let mut waits: SortedMap<usize, usize> = SortedMap::new();
+    for next in graph.values().flatten() {
+        *waits.entry(*next).or_default() += 1;
+    }
+    let mut free: Vec<usize> =
+        graph.keys().copied().filter(|node| !waits.contains_key(node)).collect();
+    while let Some(node) = free.pop() {
+        for next in graph.get(&node).into_iter().flatten() {
+            let left = waits.get_mut(next).expect("it waits for this one");
+            *left -= 1;
+            if *left == 0 {
+                waits.remove(next);
+                free.push(*next);
+            }
+        }
+    }
+    // Each one that is left waits for another that is left. Backwards, they lead into a cycle.
+    let mut path = vec![*waits.keys().next()?];
+    loop {
+        let last = path.last()?;
+        let mut left = graph.iter().filter(|(node, _)| waits.contains_key(node));
+        let next = *left.find(|(_, leads_to)| leads_to.contains(last))?.0;
+        if let Some(start) = path.iter().position(|node| *node == next) {
+            let mut cycle = path.split_off(start);
+            cycle.reverse();
+            return Some(cycle);
+        }
+        path.push(next);
+    }
+}

@@ -1,0 +1,111 @@
+//! The order in which a group receives and does its records.
+
+use retrial_history::EventId;
+use retrial_model::{Model, Seen};
+use retrial_plan::{EffectKind, Exemption};
+use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
+
+use crate::anomalies::{DeliveredOutOfOrder, DoneOutOfOrder, Logged};
+use crate::check::Check;
+
+/// The first time that a record was done. Those of one partition and one `line` must be in the order of their offsets.
+struct Done<'a> {
+    record: Seen<'a>,
+    event: EventId,
+    line: (Option<&'a str>, usize),
+}
+
+/// `effects-in-key-order`: the records of each key have their effects in the order of their offsets.
+///
+/// *Examines* the first effect of each kind for every piece of work with a key; without effects, its first processing. Work
+/// that went through a retry topic keeps the place of its original record.
+///
+/// *Excludes* `lost-by-kafka`.
+///
+/// *Does not check* repetitions (`effect-at-most-once` does), alternative effects, a key in several partitions
+/// (`key-order` does), nor the order in which output records are appended.
+pub fn effects_in_key_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+    let has_effects =
+        model.history.setup.groups.get(group).is_some_and(|it| it.effect != EffectKind::None);
+    let mut all = Vec::new();
+    for copies in model.ledgers.works(group).into_values() {
+        let mut originals = copies.iter().filter_map(|it| Some((*it, it.entry.record.as_ref()?)));
+        let original = originals.find(|(_, id)| model.ledgers.original(group, id) == *id);
+        let Some((record, id)) = original else { continue };
+        let Some(key) = model.key_of(id) else { continue };
+        let entries = copies.iter().map(|copy| copy.entry);
+        let mut events: Vec<(usize, EventId)> = entries
+            .flat_map(|entry| if has_effects { &entry.effects } else { &entry.processed })
+            .filter(|event| !has_effects || !model.is_alternative(group, **event))
+            .map(|event| (model.kind_of_effect(*event), *event))
+            .collect();
+        events.sort_unstable();
+        events.dedup_by_key(|(kind, _)| *kind);
+        all.extend(events.into_iter().map(|(kind, event)| Done {
+            record,
+            event,
+            line: (Some(key), kind),
+        }));
+    }
+    in_order(model, all)
+}
+
+/// `processed-in-order`: the records of each partition are finished in the order of their offsets.
+///
+/// *Examines* the first time that a handler finished the record at each offset. *Excludes* `lost-by-kafka`. *Does not check*
+/// repetitions.
+pub fn processed_in_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+    let all = model.ledgers.seen_by(group).filter_map(|record| {
+        Some(Done { record, event: *record.entry.processed.first()?, line: (None, 0) })
+    });
+    in_order(model, all.collect())
+}
+
+fn in_order<'a>(model: &'a Model<'a>, mut all: Vec<Done<'a>>) -> Check<'a> {
+    all.sort_by_key(|done| (done.event, done.record.partition, done.record.offset));
+    let mut check = Check::default();
+    let mut furthest = HashMap::default();
+    let mut late = Vec::new();
+    for Done { record, event, line } in all {
+        let read = record.entry.delivered.first().copied().unwrap_or(event);
+        let incarnation = model.incarnations.at(record.partition, read);
+        let log = model.logs.get(record.partition).filter(|_| !incarnation.is_deleted());
+        if log.is_some_and(|log| log.has_replaced(record.offset, record.entry.record.as_ref())) {
+            check.exclude(Exemption::LostByKafka);
+            continue;
+        }
+        check.checked += 1;
+        let line = (record.partition, incarnation.created(), line);
+        let overtaking: &mut (Seen<'_>, EventId) = furthest.entry(line).or_insert((record, event));
+        if overtaking.0.offset > record.offset {
+            late.push(DoneOutOfOrder { late: (record, event), overtaking: *overtaking });
+        } else {
+            *overtaking = (record, event);
+        }
+    }
+    check.with(late)
+}
+
+/// `topic-order`: a group receives each producer's records in the order in which they were first sent, whatever their
+/// partition. Kafka does not promise this.
+///
+/// *Examines* the first delivery of every record. *Does not check* the order between producers.
+pub fn topic_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+    let mut check = Check::default();
+    let mut latest: HashMap<&str, (EventId, Logged<'_>)> = HashMap::default();
+    let mut seen = HashSet::default();
+    let mut late = Vec::new();
+    for (poll, delivery, id) in model.delivered_to(group) {
+        let Some(sent) = model.first_sent(id).filter(|_| seen.insert(id)) else { continue };
+        check.checked += 1;
+
+        let record = Logged { place: (&delivery.partition, delivery.offset), id };
+        match latest.get(&*id.producer) {
+            Some((last, overtaking)) if sent < *last => {
+                late.push(DeliveredOutOfOrder { poll, late: record, overtaking: *overtaking });
+            }
+            _ => _ = latest.insert(&id.producer, (sent, record)),
+        }
+    }
+    check.with(late)
+}

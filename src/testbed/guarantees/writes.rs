@@ -1,0 +1,117 @@
+//! Whether Kafka accepts the records of a producer.
+
+use retrial_history::{Event, Outcome, ProgramEvent, RecordId};
+use retrial_model::{Model, Promise, Transaction};
+use retrial_plan::Exemption;
+
+use crate::anomalies::{AbortedUnasked, NeverSent, NotStarted, SendFailed};
+use crate::check::Check;
+
+/// `writes-accepted`: every send is acknowledged, and every transaction that the program asks to commit is committed.
+///
+/// *Examines* every send. It is a violation if the client gave it up, if the program ended while its client still had it, or
+/// if its transaction was aborted unasked and it was not sent again. So is a last `initTransactions()` that failed.
+///
+/// *Excludes* `aborted-by-program` and `append-unconfirmed`.
+///
+/// *Does not check* records that a real program's library drops before they leave it, nor aborted transactions of a group's
+/// members, which do that work again.
+pub fn writes_accepted<'a>(model: &'a Model<'a>, producer: &'a str) -> Check<'a> {
+    let mut check = Check::default();
+    let mut failed = Vec::new();
+    for event in model.send_ends.iter().copied() {
+        let Some(ProgramEvent::SendEnded { record, outcome, .. }) = event.kind.program() else {
+            continue;
+        };
+        let subject = match outcome {
+            _ if *record.producer != *producer => continue,
+            Outcome::Ok => Ok(None),
+            Outcome::Failed { error } if &*error.name == "TransactionAbortedException" => {
+                Err(Exemption::AbortedByProgram)
+            }
+            Outcome::Failed { error } | Outcome::Unknown { error } => {
+                Ok(Some(SendFailed { record, event, error }))
+            }
+        };
+        failed.extend(check.examine(subject).flatten());
+    }
+    let own = model
+        .transactions
+        .all
+        .iter()
+        .filter(|it| **it.node == *producer && model.group_of(producer).is_none());
+    let aborted = own.filter(|it| is_aborted_unasked(model, it)).filter_map(|transaction| {
+        let mut records = transaction.sent.clone();
+        records.retain(|record| {
+            let again = RecordId { attempt: record.attempt + 1, ..(*record).clone() };
+            model.sent(&again).is_none() && failed.iter().all(|it| it.record != *record)
+        });
+        (!records.is_empty()).then_some(AbortedUnasked { transaction, records })
+    });
+    let aborted = aborted.collect();
+    let left = never_sent(model, producer, &mut check);
+    let not_started = Vec::from_iter(not_started(model, producer));
+    check.with(failed).with(aborted).with(not_started).with_unfinished(model, producer, left)
+}
+
+fn events_of<'a>(model: &'a Model<'a>, producer: &str) -> &'a [&'a Event] {
+    let mut all = model.producer_events.iter();
+    all.find(|(node, _)| ****node == *producer).map_or(&[], |(_, events)| events)
+}
+
+/// True if the program asked to commit it or died before it could ask, and none of its records counts.
+fn is_aborted_unasked(model: &Model<'_>, transaction: &Transaction<'_>) -> bool {
+    let has_died =
+        transaction.told.is_none() && model.history.event(transaction.over).kind.is_stop();
+    let mut places =
+        transaction.sent.iter().flat_map(|it| model.transactions.places(it)).peekable();
+    (transaction.commit_asked.is_some() || has_died)
+        && transaction.promise() != Promise::Committed
+        && (transaction.promise() == Promise::Aborted || places.peek().is_some())
+        && !places.any(|(partition, offset)| model.fates.counts(partition, *offset))
+}
+
+fn not_started<'a>(model: &'a Model<'a>, producer: &str) -> Option<NotStarted<'a>> {
+    let (event, outcome) =
+        events_of(model, producer).iter().rev().find_map(|event| match event.kind.program() {
+            Some(ProgramEvent::TransactionsInitialised { outcome, .. }) => Some((*event, outcome)),
+            _ => None,
+        })?;
+    match outcome {
+        Outcome::Ok => None,
+        Outcome::Failed { error } | Outcome::Unknown { error } => Some(NotStarted { event, error }),
+    }
+}
+
+/// Returns the records outside of transactions that have no outcome and are in no log, although their program has ended.
+fn never_sent<'a>(
+    model: &'a Model<'a>,
+    producer: &str,
+    check: &mut Check<'a>,
+) -> Vec<NeverSent<'a>> {
+    let mut left: Vec<_> = model.sent.iter().map(|(record, sent)| (*sent, *record)).collect();
+    left.retain(|(_, record)| {
+        *record.producer == *producer
+            && !model.has_ended(record)
+            && !model.is_logged(record)
+            && model.transactions.of_record(record).is_none()
+    });
+    if left.is_empty() || model.no_end().is_some() {
+        return Vec::new();
+    }
+    left.sort_unstable();
+    let vanished = model.last_vanished_append(producer);
+    let done = events_of(model, producer)
+        .iter()
+        .filter(|it| matches!(it.kind.program(), Some(ProgramEvent::ProducerDone { .. })));
+    let never = left.into_iter().filter_map(|(sent, record)| {
+        let done = done.clone().map(|it| it.id).find(|it| *it > sent);
+        let end =
+            model.history.event(done.into_iter().chain(model.stop_after(producer, sent)).min()?);
+        check.examine(match vanished {
+            Some(append) if sent < append => Err(Exemption::AppendUnconfirmed),
+            _ => Ok(NeverSent { record, sent, end }),
+        })
+    });
+    never.collect()
+}

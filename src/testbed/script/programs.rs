@@ -1,0 +1,59 @@
+//! Lines about real programs: their effects, their retry topics, and what could not be observed.
+
+use retrial_history::{EffectSetup, ProgramEvent, TrialEvent};
+
+use crate::script::Script;
+
+/// Returns the effects of `billing`. With `has-effects` they are a printed line, a record in `refunds`, and a dead letter as
+/// their alternative. With `is-a-program` there is only the line.
+pub(crate) fn effects(has_several: bool, is_program: bool) -> Vec<EffectSetup> {
+    let all = [("line", false, true), ("topic", false, false), ("dead letter", true, false)];
+    let all = all.map(|(name, is_alternative, is_printed)| EffectSetup {
+        name: name.into(),
+        is_alternative,
+        is_printed,
+    });
+    all.into_iter().take(if has_several { 3 } else { is_program.into() }).collect()
+}
+
+impl Script {
+    /// Returns false for other verbs.
+    pub(crate) fn program(&mut self, node: &str, verb: &str, words: &[&str]) -> bool {
+        match verb {
+            // `observes 1 0..2`: the second effect of these records. `outputs 0 3 billing/1#0`: the first, as that record.
+            "observes" | "outputs" => {
+                for of in self.all_of(&words[1..2]) {
+                    let output = words.get(2).map(|id| id.parse().unwrap());
+                    let effect = words[0].parse().unwrap();
+                    self.event(node, ProgramEvent::Observed { effect, of, output });
+                }
+            }
+            // `forwards 3 billing/1#0`
+            "forwards" => {
+                let of = self.all_of(&words[..1]).remove(0);
+                self.event(node, ProgramEvent::Forwarded { of, copy: words[1].parse().unwrap() });
+            }
+            // `is-unsure positions`
+            "is-unsure" => {
+                use retrial_history::Uncertainty::{Effects, Positions, Sends};
+                let mut all =
+                    [("effects", Effects), ("positions", Positions), ("sends", Sends)].into_iter();
+                let (_, about) = all.find(|(name, _)| *name == words[0]).unwrap();
+                self.event(
+                    node,
+                    ProgramEvent::Uncertain { about, reason: "it does not show".into() },
+                );
+            }
+            "is-cut-off" => {
+                let (what, key) = (words.join(" ").into(), "run.idle-timeout".into());
+                self.event("trial", TrialEvent::CutOff { client: node.into(), what, key });
+            }
+            "is-misconfigured" => {
+                let what = words.join(" ").into();
+                self.event("trial", TrialEvent::SetupFailed { client: node.into(), what });
+            }
+            _ => return false,
+        }
+        true
+    }
+}
