@@ -1,12 +1,13 @@
 //! Judges a plan's expectations by a history, and surveys all guarantees.
 
-use retrial_history::{History, TrialEvent};
-use retrial_invariants::{Broken, Invariants, Violation};
+use retrial_history::History;
+use retrial_invariants::{Broken, Violation};
 use retrial_plan::{
     Cause, Comparison, Expectation, ExpectedVerdict, Guarantee, Plan, RecordAt, Subject,
 };
 use retrial_types::SortedSet;
 
+use crate::coverage::{CoverageGoal, reached};
 use crate::facts;
 use crate::judge::{CLUSTER, Judge};
 use crate::verdict::{Verdict, records_of};
@@ -38,25 +39,19 @@ pub struct Judged {
     pub broken: Option<Broken>,
     /// The condition that never came, if the trial stood still for no reason.
     pub hangs: Option<String>,
+    /// The interesting states that the trial reached.
+    pub reached: SortedSet<CoverageGoal>,
 }
 
 /// Judges the plan's expectations, the invariants, and whether the trial hung.
 pub fn judge_all(plan: &Plan, history: &History) -> Judged {
-    if plan.expectations.is_empty() && !has_stood_still(history) {
-        let broken = Invariants::of(history).broken();
-        return Judged { broken, ..Judged::default() };
-    }
     let judge = Judge::of(history);
     Judged {
         judgements: expectations(plan, &judge),
         broken: judge.invariants.broken(),
         hangs: judge.invariants.hangs(&judge.model),
+        reached: reached(&judge.model),
     }
-}
-
-fn has_stood_still(history: &History) -> bool {
-    let mut events = history.events.iter();
-    events.any(|event| matches!(event.kind.trial(), Some(TrialEvent::StoodStill { .. })))
 }
 
 /// The verdict of a guarantee on a group, topic or producer, without an expectation.

@@ -20,7 +20,7 @@ mod tests;
 mod trial;
 mod verdict;
 
-pub use coverage::{CoverageGoal, reached};
+pub use coverage::CoverageGoal;
 pub use expectations::{Finding, Judged, Judgement, judge, judge_all, survey};
 pub use judge::Judge;
 pub use retrial_invariants::{Broken, Evidence, Invariant, Violation};

@@ -4,9 +4,9 @@ use std::{sync::Arc, time::Duration};
 
 use retrial_history::History;
 use retrial_plan::Plan;
-use retrial_types::Decisions;
+use retrial_types::{Decisions, SortedSet};
 
-use crate::{Broken, Judgement};
+use crate::{Broken, CoverageGoal, Judgement};
 
 /// One run of a plan with one seed: its history, and how it was judged.
 #[derive(Clone, PartialEq, Debug)]
@@ -28,6 +28,8 @@ pub struct Trial {
     pub messages: u64,
     /// The named decisions that the code of the brokers and clients came to.
     pub decisions: Decisions,
+    /// The interesting states that the trial reached.
+    pub reached: SortedSet<CoverageGoal>,
     pub end: TrialEnd,
 }
 

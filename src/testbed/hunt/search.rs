@@ -13,7 +13,7 @@ use std::{
 
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
-use retrial_checker::{Trial, Verdict, reached};
+use retrial_checker::{Trial, Verdict};
 use retrial_env::Lock;
 use retrial_plan::{Expectation, Plan};
 use retrial_trial::run_trial;
@@ -75,7 +75,7 @@ struct Examined {
 impl Examined {
     fn run(plan: &Arc<Plan>, seed: u64) -> Examined {
         let trial = run_trial(plan, None, seed);
-        let states = reached(&trial.history).into_iter().map(|state| state.to_string());
+        let states = trial.reached.iter().map(|state| state.to_string());
         let decisions = trial.decisions.0.iter().map(|name| (*name).to_owned());
         Examined { states: states.chain(decisions).collect(), finds: unexpected(&trial), trial }
     }

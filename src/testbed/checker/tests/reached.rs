@@ -1,9 +1,15 @@
 //! Tests that states are reached when the history shows them, and not by the fault alone.
 
+use retrial_history::History;
+use retrial_model::Model;
 use retrial_script::history_of;
+use retrial_types::SortedSet;
 
 use crate::CoverageGoal::{self, *};
-use crate::reached;
+
+fn reached(history: &History) -> SortedSet<CoverageGoal> {
+    crate::coverage::reached(&Model::of(history))
+}
 
 /// Asserts that these lines reach the state, and that they do not without the marked one.
 fn reached_by(state: CoverageGoal, lines: &str) {
@@ -23,7 +29,7 @@ fn a_kill_counts_if_it_comes_between_work_and_commit() {
 
 #[test]
 fn a_rebalance_counts_if_records_are_in_hand() {
-    let polled = "billing/1 polls 0..1\n billing/1 processes 0";
+    let polled = "billing/1 joins 1 orders-0\n billing/1 polls 0..1\n billing/1 processes 0";
     reached_by(RebalanceWithRecordsInHand, &format!("{polled}\n *b1 rebalances for a reason"));
     reached_by(RebalanceWithRecordsInHand, &format!("{polled}\n *billing/1 loses orders-0"));
     let idle = format!("{polled}\n billing/1 processes 1\n b1 rebalances for a reason");
@@ -54,7 +60,7 @@ fn the_other_goals_are_reached_by_one_event() {
     reached_by(RecoveryLostRecords, "*b1 appends 3\n b1 recovers 3");
     reached_by(PowerLost, "b1 crashes\n *b1 loses-power");
     reached_by(PositionReset, "billing/1 starts 3 committed\n *billing/1 starts 3 reset-to-latest");
-    let zombie = "*billing/1 loses orders-0\n billing/1 processes 0";
+    let zombie = "billing/1 joins 1 orders-0\n *billing/1 loses orders-0\n billing/1 processes 0";
     reached_by(ProcessedAfterLosingThePartition, zombie);
 }
 
@@ -87,11 +93,16 @@ fn changes_of_leaders_and_isrs_reach_the_goals_of_replication() {
 
 #[test]
 fn crashes_and_endings_reach_the_goals_of_transactions() {
-    reached_by(KilledInTransaction, "shop opens\n *shop crashes");
-    reached_by(KilledWhileCommitting, "shop opens\n shop tries-to commit\n *shop crashes");
-    let done = "shop opens\n shop ends commit\n shop crashes";
+    reached_by(KilledInTransaction, "shop initialises till\n shop opens\n *shop crashes");
+    reached_by(
+        KilledWhileCommitting,
+        "shop initialises till\n shop opens\n shop tries-to commit\n *shop crashes",
+    );
+    let done = "shop initialises till\n shop opens\n shop ends commit\n shop crashes";
     assert!(!reached(&history_of(done)).contains(&KilledInTransaction));
-    reached_by(TransactionAborted, "shop opens\n *shop ends abort");
+    reached_by(TransactionAborted, "shop initialises till\n shop opens\n *shop ends abort");
+    let both = "shop initialises a\n till initialises b\n shop opens\n till opens\n shop acks 0";
+    reached_by(TransactionsOverlapped, &format!("{both}\n *till acks 1=till#0\n shop ends commit"));
     reached_by(TransactionTimedOut, "*b1 decides till-1 abort timeout");
     reached_by(TransactionTakenOver, "*b1 decides till-1 abort replaced");
     let moved = "b1 decides till-1 commit asked\n *b2 decides till-1 commit asked";

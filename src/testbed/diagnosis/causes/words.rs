@@ -232,28 +232,12 @@ fn said_position(
 
 /// Returns the position that a reset replaced, if the log did not have it.
 fn out_of_range(case: &Case<'_>, reset: &Event, partition: &TopicPartition) -> Option<Offset> {
-    let mut position = None;
-    let mut is_out = false;
-    let events = case.history.events.iter().take_while(|event| event.id < reset.id);
-    for event in events.filter(|event| event.node == reset.node) {
-        match event.kind.client() {
-            Some(ClientEvent::PositionSet { partition: at, offset, .. }) if at == partition => {
-                position = Some(*offset);
-                is_out = false;
-            }
-            Some(ClientEvent::Error { name, .. }) if &**name == OUT_OF_RANGE => is_out = true,
-            _ => {}
-        }
-        if let Some(ProgramEvent::Polled { records }) = event.kind.program() {
-            let last = records.iter().rfind(|record| record.partition == *partition);
-            position = last.map(|record| record.offset + 1).or(position);
-        }
-        if let Some(MachineEvent::Stopped { .. }) = event.kind.machine() {
-            position = None;
-            is_out = false;
-        }
-    }
-    position.filter(|_| is_out)
+    let (position, since) = case.position(&reset.node, partition, reset.id)?;
+    let mut errors =
+        case.group(case.group_of(&reset.node)?).errors.iter().filter(|it| it.node == reset.node);
+    errors
+        .any(|it| (since..reset.id).contains(&it.id) && it.kind.is_error(OUT_OF_RANGE))
+        .then_some(position)
 }
 
 /// Says that two members have the same `group.instance.id`, if they do. The coordinator then fences the older one.

@@ -98,6 +98,7 @@ pub(crate) fn trial(plan: Plan, lines: &str) -> Trial {
         messages: 0,
         virtual_time: Duration::from_millis(9300),
         decisions: Default::default(),
+        reached: Default::default(),
         end: TrialEnd::Finished,
         history,
     }

@@ -78,7 +78,7 @@ fn run_here(
     }
     let mut history = recorder.finish();
     driven.written.describe(&mut history.setup);
-    let Judged { judgements, broken, hangs } = judge_all(plan, &history);
+    let Judged { judgements, broken, hangs, reached } = judge_all(plan, &history);
     let trial = Trial {
         plan: Arc::clone(plan),
         variant: variant.map(str::to_owned),
@@ -91,6 +91,7 @@ fn run_here(
         end: end(driven.stuck.or(hangs), crash, broken),
         history,
         decisions,
+        reached,
     };
     (trial, named(&driven.kept))
 }
