@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use retrial::testbed::checker::{Index, Trial, Verdict, check};
+use retrial::testbed::checker::{Judge, Trial, Verdict};
 use retrial::testbed::plan::{Cause, Guarantee, Plan};
 use retrial::testbed::trial::{Job, sweep};
 use retrial_campaign::{Campaign, DELIVERY, QUEUES, REPLICATION, entries};
@@ -26,11 +26,11 @@ fn subjects(plan: &Plan) -> Vec<String> {
 
 /// Counts each cause of a broken guarantee once per trial, so that frequent causes do not hide the others.
 fn note(trial: &Trial, past: &str, causes: &mut Causes) {
-    let index = Index::of(&trial.history);
+    let judge = Judge::of(&trial.history);
     let mut seen = BTreeMap::new();
     for &guarantee in Guarantee::ALL {
         for subject in subjects(&trial.plan) {
-            let Verdict::Violated { violations } = check(&index, guarantee, &subject) else {
+            let Verdict::Violated { violations } = judge.check(guarantee, &subject) else {
                 continue;
             };
             seen.extend(violations.into_iter().map(|it| ((guarantee, it.cause), it.what)));
