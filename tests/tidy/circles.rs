@@ -6,9 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Breach, Source, assert_none, source};
 
 /// The circles that are left, by their first file, and why.
-const LEFT: [(&str, &str); 13] = [
-    ("checker/causes", "the index has the models that causes look up, and models name causes"),
-    ("checker/causes/reason", "the same, by file"),
+const LEFT: [(&str, &str); 11] = [
     ("controller/elections", "`Controller` is one state machine in several files"),
     ("kernel/calls", "`Kernel` is one state machine in several files"),
     ("log/append", "`Log` is one type in several files"),

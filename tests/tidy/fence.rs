@@ -96,7 +96,10 @@ fn sans_io_rule(source: &Source) -> Vec<Breach> {
         "src/kafka/replica",
         "src/kafka/types",
         "src/testbed/checker",
+        "src/testbed/diagnosis",
+        "src/testbed/guarantees",
         "src/testbed/invariants",
+        "src/testbed/model",
     ];
     if !sans_io.iter().any(|place| source.is_in(place)) {
         return Vec::new();

@@ -285,7 +285,8 @@ fn is_killed_before_commit(model: &Model<'_>, group: &str, seen: Seen<'_>) -> bo
 }
 
 fn of_group(model: &Model<'_>, group: &str) -> [(CoverageGoal, bool); 8] {
-    let (log, setup) = (model.group(group), &model.history.setup);
+    let log = model.group(group);
+    let setup = &model.history.setup;
     let members = &setup.groups[group].members;
     let kills =
         members.iter().flat_map(|it| model.stops(it).map(move |(stop, loss)| (it, stop, loss)));

@@ -9,8 +9,7 @@ use retrial_history::{EventId, RecordId};
 use retrial_model::{Entry, Model, Seen};
 use retrial_plan::{EffectKind, Exemption};
 
-pub(crate) use crate::anomalies::Measure;
-use crate::anomalies::{CommitAhead, CopyRepeated, Repeated, Survival, Unprocessed};
+use crate::anomalies::{CommitAhead, CopyRepeated, Measure, Repeated, Survival, Unprocessed};
 use crate::check::{Check, Unknown};
 use crate::required;
 
@@ -23,7 +22,11 @@ fn is_program(model: &Model<'_>, group: &str) -> bool {
 }
 
 /// `processed-exactly-once`, `effect-exactly-once`: both [`at_least_once`] and [`at_most_once`].
-pub fn exactly_once<'a>(model: &'a Model<'a>, group: &'a str, measure: Measure) -> Check<'a> {
+pub(crate) fn exactly_once<'a>(
+    model: &'a Model<'a>,
+    group: &'a str,
+    measure: Measure,
+) -> Check<'a> {
     at_least_once(model, group, measure).and(at_most_once(model, group, measure))
 }
 
@@ -34,7 +37,11 @@ pub fn exactly_once<'a>(model: &'a Model<'a>, group: &'a str, measure: Measure) 
 /// trial stopped waiting for the group, records that it could still have done are unknown.
 ///
 /// *Does not check* that the work was right, nor that it was committed.
-pub fn at_least_once<'a>(model: &'a Model<'a>, group: &'a str, measure: Measure) -> Check<'a> {
+pub(crate) fn at_least_once<'a>(
+    model: &'a Model<'a>,
+    group: &'a str,
+    measure: Measure,
+) -> Check<'a> {
     if measure == Measure::Effects && sink(model, group) == EffectKind::None {
         return Check::unknown(Unknown::NoEffect);
     }
@@ -43,7 +50,7 @@ pub fn at_least_once<'a>(model: &'a Model<'a>, group: &'a str, measure: Measure)
 
 /// `surviving-records-processed`: as `processed-at-least-once`, but *excludes* `lost-by-kafka` too. It judges the consumers
 /// alone, under settings with which Kafka may lose acknowledged records.
-pub fn surviving_records_processed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn surviving_records_processed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     Check::at_end(model, || all_done(model, group, Measure::Processing, false))
 }
 
@@ -86,7 +93,11 @@ fn all_done<'a>(
 ///
 /// *Does not check* effects that the history cannot show, such as a printed line that was still in the program's buffer when
 /// it was killed.
-pub fn at_most_once<'a>(model: &'a Model<'a>, group: &'a str, measure: Measure) -> Check<'a> {
+pub(crate) fn at_most_once<'a>(
+    model: &'a Model<'a>,
+    group: &'a str,
+    measure: Measure,
+) -> Check<'a> {
     let sink = sink(model, group);
     if measure == Measure::Effects && sink == EffectKind::None {
         return Check::unknown(Unknown::NoEffect);
@@ -149,7 +160,7 @@ fn both_done<'a>(
 /// *Excludes* `offset-reused`.
 ///
 /// *Does not check* whether the record is done later, nor records that the log no longer has.
-pub fn no_commit_passes_unprocessed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn no_commit_passes_unprocessed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let works = LazyCell::new(|| model.ledgers.works(group));
     Check::at_end(model, || {
         let mut check = Check::default();

@@ -36,10 +36,11 @@ fn logged<'a>(
 /// `superseded-by-compaction`, `tombstone-expired`, `uncommitted-transaction`.
 ///
 /// *Does not check* the copies on followers, nor whether a record's transaction is committed.
-pub fn acked_records_survive<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
+pub(crate) fn acked_records_survive<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
-        let (mut early, mut lost) = (Vec::new(), Vec::new());
+        let mut early = Vec::new();
+        let mut lost = Vec::new();
         for acked in model.acked.iter().filter(|it| concerns(of, it.record, it.partition)) {
             if model.early_deletion(acked).is_some() {
                 check.checked += 1;
@@ -84,7 +85,7 @@ pub(crate) fn is_lost(model: &Model<'_>, acked: &Acked<'_>) -> Result<bool, Exem
 /// library, so there two committed attempts at a record are a duplicate too.
 ///
 /// *Excludes* `application-resend`. *Does not check* copies that the log no longer has.
-pub fn no_duplicate_append<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
+pub(crate) fn no_duplicate_append<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
         let mut attempts: HashMap<&RecordId, Logged<'_>> = HashMap::default();
@@ -118,7 +119,7 @@ pub fn no_duplicate_append<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
 ///
 /// *Does not check* the order between producers, nor gaps of real programs: the wire does not show when a library gives a
 /// record up.
-pub fn partition_order<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
+pub(crate) fn partition_order<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     Check::at_end(model, || in_send_order(model, of, false).with(sequence_gaps(model, of)))
 }
 
@@ -181,7 +182,7 @@ fn sequence_gaps<'a>(model: &'a Model<'a>, of: &'a str) -> Vec<SequenceGap<'a>> 
 /// first sent.
 ///
 /// *Examines* every record with a key in the logs at the end. *Does not check* the order between producers.
-pub fn key_order<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
+pub(crate) fn key_order<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
         let mut homes = HashMap::default();

@@ -20,7 +20,7 @@ use crate::check::Check;
 ///
 /// *Does not check* when a real program revokes a partition, which the wire does not show, nor members of older generations
 /// that still work: `losers-cannot-commit` fences those.
-pub fn one_owner<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn one_owner<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let log = model.group(group);
     let mut check = Check::default();
     let mut assigned = Vec::new();
@@ -48,7 +48,8 @@ pub fn one_owner<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     {
         check.checked += 1;
         let first = firsts.entry((join.generation, partition)).or_insert(join);
-        let (from, to) = (first.event.id, join.event.id);
+        let from = first.event.id;
+        let to = join.event.id;
         let has_stopped = model.stop_after(&first.event.node, from).is_some_and(|stop| stop < to);
         if has_stopped || model.was_emptied(group, from, to) {
             *first = join;
@@ -117,7 +118,7 @@ fn late_revocations<'a>(
 /// generation has joined with that partition.
 ///
 /// *Examines* every commit that ended. *Excludes* `empty-group`. *Does not check* offsets in transactions.
-pub fn losers_cannot_commit<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn losers_cannot_commit<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let mut zombies = Vec::new();
     for call in &model.group(group).commit_calls {
@@ -164,7 +165,7 @@ fn lost_partition<'a>(
 ///
 /// *Examines* each time that a partition got its next holder. It is a violation if that is the same process, which had
 /// revoked it while the coordinator still assigned it there, and had stayed in the group.
-pub fn only_moved_partitions_stop<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn only_moved_partitions_stop<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let mut needless = Vec::new();
     for (partition, holdings) in model.group(group).holdings.iter() {
@@ -198,7 +199,10 @@ fn needless_stop<'a>(
 /// partitions again (KIP-345).
 ///
 /// *Examines* each restart between two joins of such a member. *Excludes* `disturbed-restart`.
-pub fn static_members_keep_partitions<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn static_members_keep_partitions<'a>(
+    model: &'a Model<'a>,
+    group: &'a str,
+) -> Check<'a> {
     let mut check = Check::default();
     let mut moved = Vec::new();
     let statics =

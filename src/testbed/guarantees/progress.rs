@@ -16,7 +16,7 @@ use crate::check::{Check, Unknown};
 /// *Excludes* `application-seek`, `offset-out-of-range`, `commit-in-doubt` and `empty-group`.
 ///
 /// *Does not check* positions after a truncation, which KIP-320 sets.
-pub fn positions_follow_commits<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn positions_follow_commits<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let mut foreign = Vec::new();
     for write in &model.group(group).offset_writes {
@@ -119,7 +119,7 @@ pub(crate) fn lost_final_commits<'a>(
 /// lag is unknown.
 ///
 /// *Does not check* that the records were processed, nor how long it took.
-pub fn lag_drains<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn lag_drains<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         if reads_alone(model, group) {
             return Check::unknown(Unknown::NoGroup);
@@ -165,7 +165,7 @@ fn reached(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Option
 /// `group-settles`: after all faults have ended, the group is `Stable`, or has no members.
 ///
 /// *Examines* its state at the end. *Does not check* that every partition has an owner: `lag-drains` shows that.
-pub fn group_settles<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn group_settles<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let Some((event, state)) = model.final_states.get(group).copied() else {
         return check.or_unknown(model.no_end().map(Unknown::NoEnd));

@@ -31,7 +31,7 @@ fn reads<'a>(model: &'a Model<'a>, group: &'a str) -> impl Iterator<Item = Read<
 ///
 /// *Examines* every delivered record against its consumer's position. *Does not check* where a position begins:
 /// `positions-follow-commits` does.
-pub fn monotone_polls<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn monotone_polls<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let mut rewound = Vec::new();
     for (poll, record, position) in reads(model, group) {
@@ -50,7 +50,7 @@ pub fn monotone_polls<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
 /// *Excludes* `application-seek`.
 ///
 /// *Does not check* records that Kafka lost, nor those that the group has not reached: `processed-at-least-once` does.
-pub fn no_skip<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn no_skip<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
         let mut skipped = Vec::new();
@@ -106,7 +106,7 @@ fn starts_after(position: &Event, record: Offset) -> Option<PositionReason> {
 /// offsets of its own. Also each group's committed offset at the end, which must be the last one that was accepted.
 ///
 /// *Excludes* `commit-in-doubt`. *Does not check* that the log still has a record: `acked-records-survive` does.
-pub fn offsets_agree<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
+pub(crate) fn offsets_agree<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     let mut sightings: Vec<(EventId, Place<'_>, &RecordId)> = Vec::new();
     sightings.extend(model.acked.iter().map(|it| (it.event, (it.partition, it.offset), it.record)));
     for group in model.history.setup.groups.keys() {
@@ -144,7 +144,7 @@ pub fn offsets_agree<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
 ///
 /// *Examines* every delivered record. *Excludes* `deleted-by-policy` and `superseded-by-compaction`. The broker's
 /// invariants add that no read was above the high watermark.
-pub fn committed_reads_stable<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn committed_reads_stable<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
         let mut firsts: HashMap<Place<'_>, (&RecordId, &Event)> = HashMap::default();

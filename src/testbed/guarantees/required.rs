@@ -16,7 +16,7 @@ use crate::anomalies::{Required, Survival};
 /// (unless the group has an older value of the key), `uncommitted-transaction`, `deleted-before-start` and `after-read-back`.
 ///
 /// *Does not check* records whose producer got no acknowledgement, even if they are in the log.
-pub fn records<'a>(
+pub(crate) fn records<'a>(
     model: &'a Model<'a>,
     group: &'a str,
 ) -> impl Iterator<Item = Result<Required<'a>, Exemption>> {

@@ -10,7 +10,7 @@ use crate::check::{Check, Unknown};
 ///
 /// *Examines* every lock of every record. *Does not check* locks of different leaders against each other: locks are not
 /// durable, so a new leader knows none of its predecessor's.
-pub fn one_holder<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn one_holder<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let Some(share) = model.shares.get(group) else {
         return Check::unknown(Unknown::NotApplicable);
     };
@@ -32,7 +32,7 @@ pub fn one_holder<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
 /// `acknowledged-is-final`: no record is delivered again after a member was told that it is accepted or rejected.
 ///
 /// *Examines* every record with such a confirmation. *Does not check* acknowledgements whose outcome is unknown.
-pub fn acknowledged_is_final<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn acknowledged_is_final<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let Some(share) = model.shares.get(group) else {
         return Check::unknown(Unknown::NotApplicable);
     };

@@ -18,12 +18,15 @@ use crate::check::Check;
 /// asked to commit it must not count. One whose commit got no response may count or not.
 ///
 /// *Excludes* records as `acked-records-survive` does. *Does not check* its offsets: `effect-exactly-once` shows those.
-pub fn transactions_atomic<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
+pub(crate) fn transactions_atomic<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
-        let (mut incomplete, mut torn, mut aborted) = (Vec::new(), Vec::new(), Vec::new());
+        let mut incomplete = Vec::new();
+        let mut torn = Vec::new();
+        let mut aborted = Vec::new();
         for transaction in model.transactions.all.iter().filter(|it| concerns(model, it, of)) {
-            let (mut counted, mut missing) = (Vec::new(), Vec::new());
+            let mut counted = Vec::new();
+            let mut missing = Vec::new();
             for record in &transaction.sent {
                 let places = model.transactions.places(record);
                 match places
@@ -83,7 +86,7 @@ fn lost<'a>(model: &'a Model<'a>, record: &RecordId, check: &mut Check<'a>) -> O
 ///
 /// *Examines* every delivered record of a transaction. *Does not check* a delivery between the program's request to commit and
 /// the marker, if the transaction is then committed.
-pub fn read_committed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn read_committed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
         let mut seen = HashSet::default();
@@ -118,7 +121,7 @@ pub fn read_committed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
 /// which they began.
 ///
 /// *Examines* every record of a transaction in the logs at the end, committed or not.
-pub fn transactions_in_order<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
+pub(crate) fn transactions_in_order<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
         let mut late = Vec::new();
@@ -155,7 +158,7 @@ fn unless_ongoing<'a>(model: &Model<'_>, place: Place<'a>) -> Result<Place<'a>, 
 /// `no-hanging-transaction`: after all faults have ended, a marker follows every batch of a transaction.
 ///
 /// *Examines* every such batch in the logs at the end. *Excludes* `after-read-back`.
-pub fn no_hanging_transaction<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
+pub(crate) fn no_hanging_transaction<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
         let mut hanging = Vec::new();
@@ -174,7 +177,7 @@ pub fn no_hanging_transaction<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a
 /// `last-stable-offset-advances`: after all transactions have ended, consumers with `read_committed` can read to the end.
 ///
 /// *Examines* the last stable offset of each log with transactions. *Excludes* `after-read-back`.
-pub fn last_stable_offset_advances<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
+pub(crate) fn last_stable_offset_advances<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
         let mut stuck = Vec::new();
@@ -199,7 +202,7 @@ type Graph = SortedMap<usize, SortedSet<usize>>;
 /// `no-read-cycle`: no transactions got records of each other, directly or through others (G1c in `jepsen.tests.kafka`).
 ///
 /// *Examines* each pair of which one received a record of the other.
-pub fn no_read_cycle<'a>(model: &'a Model<'a>) -> Check<'a> {
+pub(crate) fn no_read_cycle<'a>(model: &'a Model<'a>) -> Check<'a> {
     let mut graph = Graph::new();
     for (reader, transaction) in model.transactions.all.iter().enumerate() {
         let records = transaction.received.iter().filter_map(|it| it.record.as_ref());
@@ -213,7 +216,7 @@ pub fn no_read_cycle<'a>(model: &'a Model<'a>) -> Check<'a> {
 /// `no-write-cycle`: no transactions wrote to two partitions in opposite orders (G0). Kafka does not promise this.
 ///
 /// *Examines* each pair whose committed records are neighbours in a log.
-pub fn no_write_cycle<'a>(model: &'a Model<'a>) -> Check<'a> {
+pub(crate) fn no_write_cycle<'a>(model: &'a Model<'a>) -> Check<'a> {
     Check::at_end(model, || {
         let mut graph = Graph::new();
         for (partition, log) in &model.logs {

@@ -24,7 +24,7 @@ struct Done<'a> {
 ///
 /// *Does not check* repetitions (`effect-at-most-once` does), alternative effects, a key in several partitions
 /// (`key-order` does), nor the order in which output records are appended.
-pub fn effects_in_key_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn effects_in_key_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let has_effects =
         model.history.setup.groups.get(group).is_some_and(|it| it.effect != EffectKind::None);
     let mut all = Vec::new();
@@ -54,7 +54,7 @@ pub fn effects_in_key_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'
 ///
 /// *Examines* the first time that a handler finished the record at each offset. *Excludes* `lost-by-kafka`. *Does not check*
 /// repetitions.
-pub fn processed_in_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn processed_in_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let all = model.ledgers.seen_by(group).filter_map(|record| {
         Some(Done { record, event: *record.entry.processed.first()?, line: (None, 0) })
     });
@@ -90,7 +90,7 @@ fn in_order<'a>(model: &'a Model<'a>, mut all: Vec<Done<'a>>) -> Check<'a> {
 /// partition. Kafka does not promise this.
 ///
 /// *Examines* the first delivery of every record. *Does not check* the order between producers.
-pub fn topic_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn topic_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let mut latest: HashMap<&str, (EventId, Logged<'_>)> = HashMap::default();
     let mut seen = HashSet::default();

@@ -16,7 +16,7 @@ use crate::check::Check;
 ///
 /// *Does not check* records that a real program's library drops before they leave it, nor aborted transactions of a group's
 /// members, which do that work again.
-pub fn writes_accepted<'a>(model: &'a Model<'a>, producer: &'a str) -> Check<'a> {
+pub(crate) fn writes_accepted<'a>(model: &'a Model<'a>, producer: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let mut failed = Vec::new();
     for event in model.send_ends.iter().copied() {

@@ -306,7 +306,8 @@ impl<'a> Model<'a> {
                 if setup.effect != EffectKind::Produce {
                     return None;
                 }
-                let (partition, record) = (partition.clone(), record.clone());
+                let partition = partition.clone();
+                let record = record.clone();
                 (Delivery { partition, offset: *offset, record }, output)
             }
             _ => return None,

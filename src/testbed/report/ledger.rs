@@ -132,7 +132,7 @@ fn strips<'a>(trial: &'a Trial, ledgers: &Ledgers<'_>) -> Vec<Strip<'a>> {
         }
     }
     let accused = accused(trial);
-    let lost = retrial_guarantees::logs::lost_records(&Model::of(history));
+    let lost = retrial_guarantees::lost_records(&Model::of(history));
     let began = beginnings(history);
     let fates = Fates::of(history);
     let mut strips = Vec::new();

@@ -45,7 +45,8 @@ impl Script {
                 );
             }
             "is-cut-off" => {
-                let (what, key) = (words.join(" ").into(), "run.idle-timeout".into());
+                let what = words.join(" ").into();
+                let key = "run.idle-timeout".into();
                 self.event("trial", TrialEvent::CutOff { client: node.into(), what, key });
             }
             "is-misconfigured" => {

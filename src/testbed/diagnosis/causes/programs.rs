@@ -103,8 +103,10 @@ pub(crate) fn why_dropped_by_program(
     if !case.runs_programs(group) || missed.cause != Some(Cause::CommittedBeforeProcessing) {
         return None;
     }
-    let (poll, commit) = (case.history.event(missed.delivered?), missed.passed?);
-    let (node, place) = (&poll.node, at(partition, offset));
+    let poll = case.history.event(missed.delivered?);
+    let commit = missed.passed?;
+    let node = &poll.node;
+    let place = at(partition, offset);
     let stop = case.stop_after(node, poll.id).unwrap_or(END);
     // A process that finishes records from after the commit has moved on.
     let has_moved_on = case.ledgers.seen_by(group).any(|later| {
@@ -191,7 +193,8 @@ pub(crate) fn why_copies_done(case: &Case<'_>, group: &str, anomaly: &CopyRepeat
     });
     done.sort_unstable();
     let done = done.map(|event| Doing::of(case, original.entry, event));
-    let (partition, offset) = (original.partition, original.offset);
+    let partition = original.partition;
+    let offset = original.offset;
     why_again(case, Repetition { group, partition, offset, done }).reason(case, group)
 }
 

@@ -42,7 +42,8 @@ pub(super) fn repeated(case: &Case<'_>, group: &str, all: &[Repeated<'_>]) -> Ve
     // Records that the same poll returned again share a violation, because one chain explains them all.
     let mut groups = SortedMap::new();
     for &Repeated { record, done, .. } in all {
-        let (partition, offset) = (record.partition, record.offset);
+        let partition = record.partition;
+        let offset = record.offset;
         let done = done.map(|event| Doing::of(case, record.entry, event));
         let first = Repetition { group, partition, offset, done };
         let why = why_again(case, first);

@@ -12,7 +12,8 @@ use crate::case::Case;
 use crate::causes::{said_instance, shown, why_behind, why_commit_lost, why_unsettled};
 
 pub(super) fn foreign_commit(group: &str, anomaly: &ForeignCommit<'_>) -> Violation {
-    let (event, client) = (anomaly.write.event, anomaly.write.client);
+    let event = anomaly.write.event;
+    let client = anomaly.write.client;
     let what = format!("{group} accepted a commit of {client}, which is not a member");
     Violation::new("foreign-commit", what, Cause::UnfencedCommit)
         .because(event.id, format!("{} accepted it", event.node))

@@ -55,7 +55,8 @@ pub(super) fn deleted_early(case: &Case<'_>, all: &[DeletedEarly<'_>]) -> Vec<Vi
 pub(super) fn duplicates(case: &Case<'_>, all: &[DuplicateAppend<'_>]) -> Vec<Violation> {
     let mut breaches = Breaches::new();
     for &DuplicateAppend { first, again } in all {
-        let (id, partition) = (again.id, again.place.0);
+        let id = again.id;
+        let partition = again.place.0;
         let retry = case.retry_of(id, partition);
         let [one, other] = [first, again].map(place_of);
         let key = (partition, first.id == id, retry.map(|event| event.id));
@@ -132,7 +133,9 @@ pub(super) fn gaps(all: &[SequenceGap<'_>]) -> Vec<Violation> {
 pub(super) fn split_keys(case: &Case<'_>, all: &[KeySplit<'_>]) -> Vec<Violation> {
     let mut breaches = Breaches::new();
     for &KeySplit { key, home, other } in all {
-        let (first, second, place) = (home.place.0, other.place.0, place_of(other));
+        let first = home.place.0;
+        let second = other.place.0;
+        let place = place_of(other);
         breaches.add((first, second), place.clone(), || {
             let here = format!("and {}, with the same key, in {place}", other.id);
             Violation::new(

@@ -15,7 +15,9 @@ use crate::causes::{shown, why_begun_behind, why_done_late, why_out_of_order, wh
 
 pub(super) fn rewound(case: &Case<'_>, anomaly: &Rewound<'_>) -> Violation {
     let Rewound { poll, record, position: (next, since) } = *anomaly;
-    let (node, partition, offset) = (&poll.node, &record.partition, record.offset);
+    let node = &poll.node;
+    let partition = &record.partition;
+    let offset = record.offset;
     let what = format!("{node} received {partition}@{offset} after {}", next + -1);
     let cause = if case.is_program(node) { Cause::Rewound } else { Cause::Unexplained };
     Violation::new("nonmonotonic-poll", what, cause)
@@ -26,7 +28,8 @@ pub(super) fn rewound(case: &Case<'_>, anomaly: &Rewound<'_>) -> Violation {
 
 pub(super) fn skipped(anomaly: &Skipped<'_>) -> Violation {
     let Skipped { poll, record, position: (next, since), offsets } = anomaly;
-    let (node, partition) = (&poll.node, &record.partition);
+    let node = &poll.node;
+    let partition = &record.partition;
     let what = format!("{node} skipped {partition}@{}", ranges(offsets.iter().map(|it| it.0)));
     Violation::new("poll-skip", what, Cause::Unexplained)
         .of(offsets.iter().map(|offset| at(partition, *offset)))

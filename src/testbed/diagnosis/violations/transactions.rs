@@ -101,7 +101,8 @@ pub(super) fn overtaken(case: &Case<'_>, all: &[TransactionOvertaken<'_>]) -> Ve
     {
         let [first, second] = [there, offset].map(|offset| at(partition, offset));
         breaches.add((partition, own.begun), second.clone(), || {
-            let (name, other) = (own.name(), later.name());
+            let name = own.name();
+            let other = later.name();
             let what =
                 format!("{second} of {name} stands behind {first} of {other}, which began later");
             Violation::new("reordered", what, why_it_counts(case, own, (partition, offset)))

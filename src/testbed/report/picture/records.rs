@@ -78,7 +78,7 @@ pub(super) fn records(
     let history = &trial.history;
     let fates = Fates::of(history);
     let ledgers = Model::of(history).ledgers;
-    let lost = retrial_guarantees::logs::lost_records(&Model::of(history));
+    let lost = retrial_guarantees::lost_records(&Model::of(history));
     let began = beginnings(history);
     if all.len() > most {
         let named = claims.iter().flat_map(|claim| &claim.violation.records);

@@ -1,0 +1,116 @@
+//! Finds the function of each guarantee, and says when the history cannot show its verdict.
+
+use retrial_history::{EventId, Uncertainty};
+use retrial_model::Model;
+use retrial_plan::Guarantee;
+
+use crate::anomalies::Measure::{Effects, Processing};
+use crate::check::{Check, Unknown};
+use crate::{delivery, logs, ownership, progress, reads, shares, transactions, work_order, writes};
+
+/// Checks one guarantee of a group, reader, topic, partition or producer. `None` if it is a view of the invariants.
+///
+/// Nothing is known after a set-up error. A guarantee does not hold if a partition of its subject could not be read back.
+pub fn check<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &'a str) -> Option<Check<'a>> {
+    let function = function_of(guarantee)?;
+    if let Some(unknown) = precondition(model, guarantee, of) {
+        return Some(Check::unknown(unknown));
+    }
+    let unread = model.leaderless(of).filter(|_| guarantee != Guarantee::WritesAccepted);
+    // An uncertain move begins a new position, so no anomaly depends on it. Their absence does.
+    let is_about_positions = matches!(
+        guarantee,
+        Guarantee::MonotonePolls | Guarantee::NoSkip | Guarantee::PositionsFollowCommits
+    );
+    let uncertain = model.uncertainty(of, Uncertainty::Positions).filter(|_| is_about_positions);
+    Some(
+        function(model, of)
+            .or_unknown(unread.map(Unknown::Leaderless).or(uncertain.map(Unknown::Uncertain))),
+    )
+}
+
+type Function = for<'a> fn(&'a Model<'a>, &'a str) -> Check<'a>;
+
+fn function_of(guarantee: Guarantee) -> Option<Function> {
+    use Guarantee::*;
+    Some(match guarantee {
+        ProcessedAtMostOnce => |model, of| delivery::at_most_once(model, of, Processing),
+        ProcessedAtLeastOnce => |model, of| delivery::at_least_once(model, of, Processing),
+        ProcessedExactlyOnce => |model, of| delivery::exactly_once(model, of, Processing),
+        EffectAtMostOnce => |model, of| delivery::at_most_once(model, of, Effects),
+        EffectAtLeastOnce => |model, of| delivery::at_least_once(model, of, Effects),
+        EffectExactlyOnce => |model, of| delivery::exactly_once(model, of, Effects),
+        SurvivingRecordsProcessed => delivery::surviving_records_processed,
+        NoCommitPassesUnprocessed => delivery::no_commit_passes_unprocessed,
+        EffectsInKeyOrder => work_order::effects_in_key_order,
+        ProcessedInOrder => work_order::processed_in_order,
+        TopicOrder => work_order::topic_order,
+        MonotonePolls => reads::monotone_polls,
+        NoSkip => reads::no_skip,
+        OffsetsAgree => reads::offsets_agree,
+        CommittedReadsStable => reads::committed_reads_stable,
+        PositionsFollowCommits => progress::positions_follow_commits,
+        LagDrains => progress::lag_drains,
+        GroupSettles => progress::group_settles,
+        OneOwner => ownership::one_owner,
+        LosersCannotCommit => ownership::losers_cannot_commit,
+        OnlyMovedPartitionsStop => ownership::only_moved_partitions_stop,
+        StaticMembersKeepPartitions => ownership::static_members_keep_partitions,
+        AckedRecordsSurvive => logs::acked_records_survive,
+        NoDuplicateAppend => logs::no_duplicate_append,
+        PartitionOrder => logs::partition_order,
+        KeyOrder => logs::key_order,
+        WritesAccepted => writes::writes_accepted,
+        TransactionsAtomic => transactions::transactions_atomic,
+        ReadCommitted => transactions::read_committed,
+        TransactionsInOrder => transactions::transactions_in_order,
+        NoHangingTransaction => transactions::no_hanging_transaction,
+        LastStableOffsetAdvances => transactions::last_stable_offset_advances,
+        NoReadCycle => |model, _| transactions::no_read_cycle(model),
+        NoWriteCycle => |model, _| transactions::no_write_cycle(model),
+        OneHolder => shares::one_holder,
+        AcknowledgedIsFinal => shares::acknowledged_is_final,
+        ReplicasAgree | QuorumAgrees | ClusterHeals | ProtocolKept => return None,
+    })
+}
+
+/// Returns why the history cannot show whether the guarantee holds.
+fn precondition<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &str) -> Option<Unknown<'a>> {
+    use Guarantee::*;
+    if let Some(failure) = model.setup_failure {
+        return Some(Unknown::SetupFailed(failure));
+    }
+    let needs_offsets = matches!(guarantee, TopicOrder | NoCommitPassesUnprocessed | NoSkip)
+        || matches!(guarantee, PositionsFollowCommits | MonotonePolls | GroupSettles | OneOwner)
+        || matches!(guarantee, LosersCannotCommit | OnlyMovedPartitionsStop)
+        || guarantee == StaticMembersKeepPartitions;
+    if needs_offsets && model.shares.contains_key(of) {
+        return Some(Unknown::NotApplicable);
+    }
+    match guarantee {
+        NoDuplicateAppend | PartitionOrder | KeyOrder => {
+            let producers = model.history.setup.producers.keys();
+            let mut writers = producers.filter(|producer| model.writes_to(producer, of));
+            writers.find_map(|it| model.uncertainty(it, Uncertainty::Sends)).map(Unknown::Uncertain)
+        }
+        _ if guarantee.is_about_work() => model.hidden_work(of).map(Unknown::HiddenWork),
+        _ => None,
+    }
+}
+
+/// Returns the last event of the work that the guarantee is about. Later faults could not have broken it, so they do not
+/// count as survived. `None` if any fault could, as for the durability of a log.
+pub fn last_work(model: &Model<'_>, guarantee: Guarantee, of: &str) -> Option<EventId> {
+    use Guarantee::*;
+    match guarantee {
+        MonotonePolls | NoSkip | TopicOrder | LagDrains | ReadCommitted => {
+            model.group(of).last_work
+        }
+        WritesAccepted | NoDuplicateAppend | PartitionOrder | KeyOrder => {
+            let mut ends = model.send_ends.iter();
+            ends.rfind(|end| model.writes_to(&end.node, of)).map(|end| end.id)
+        }
+        _ if guarantee.is_about_work() => model.group(of).last_work,
+        _ => None,
+    }
+}

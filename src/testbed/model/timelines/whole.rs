@@ -1,0 +1,91 @@
+//! Holds the timelines of a whole trial.
+
+use std::sync::Arc;
+
+use retrial_history::{Event, EventId, EventKind, History, Loss, MachineEvent, NodeName};
+use retrial_types::SortedMap;
+
+use super::groups::{ConsumerTimeline, GroupTimeline};
+use super::{coordinators::Coordinators, partitions::Incarnations, timeline::Timeline};
+
+/// The state of a machine's process.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum MachineState {
+    /// It runs.
+    Up,
+    /// It is suspended.
+    Paused,
+    /// It has ended, and lost this.
+    Stopped(Loss),
+}
+
+/// The state of a trial after each of its events.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct Timelines {
+    /// Each machine that has started.
+    pub machines: SortedMap<NodeName, Timeline<MachineState>>,
+    /// Leaders, ISRs and logs of all partitions.
+    pub incarnations: Incarnations,
+    /// Each group, as its coordinators see it.
+    pub groups: SortedMap<Arc<str>, GroupTimeline>,
+    /// Each consumer, as it sees itself.
+    pub consumers: SortedMap<NodeName, ConsumerTimeline>,
+    coordinators: Coordinators,
+    /// Events of coordinators that another one had replaced, ascending.
+    stale: Vec<EventId>,
+}
+
+impl Timelines {
+    /// Folds a whole history.
+    pub fn of(history: &History) -> Self {
+        let mut timelines = Timelines::default();
+        history.events.iter().for_each(|event| timelines.apply(event));
+        timelines
+    }
+
+    /// Folds the next event of the history.
+    pub fn apply(&mut self, event: &Event) {
+        self.incarnations.apply(event);
+        self.coordinators.apply(event);
+        match &event.kind {
+            EventKind::Machine(change) => self.apply_to_machine(event, change),
+            EventKind::Group { group, change } => {
+                let is_stale = self.coordinators.is_replaced(group, &event.node);
+                self.stale.extend(is_stale.then_some(event.id));
+                self.groups.entry(Arc::clone(group)).or_default().apply(event, change, is_stale);
+            }
+            kind if ConsumerTimeline::is_changed_by(kind) => {
+                self.consumers.entry(event.node.clone()).or_default().apply(event);
+            }
+            _ => {}
+        }
+    }
+
+    fn apply_to_machine(&mut self, event: &Event, change: &MachineEvent) {
+        let state = match change {
+            MachineEvent::Started { .. } | MachineEvent::Resumed => MachineState::Up,
+            MachineEvent::Paused => MachineState::Paused,
+            MachineEvent::Stopped { loss } => MachineState::Stopped(*loss),
+            _ => return,
+        };
+        self.machines.entry(event.node.clone()).or_default().set(event.id, state);
+        if let Some(consumer) = self.consumers.get_mut(&event.node) {
+            consumer.apply(event);
+        }
+    }
+
+    /// True if a group coordinator reported this event after another one had loaded the group. Its commits are older than
+    /// all that the other one accepted, and are in force only if that accepted none.
+    pub fn is_stale(&self, event: EventId) -> bool {
+        self.stale.binary_search(&event).is_ok()
+    }
+
+    /// Returns the stops of a machine, in order.
+    pub fn stops(&self, node: &str) -> impl DoubleEndedIterator<Item = (EventId, Loss)> {
+        let changes = self.machines.get(node).map_or(&[][..], Timeline::changes);
+        changes.iter().filter_map(|(event, state)| match state {
+            MachineState::Stopped(loss) => Some((*event, *loss)),
+            _ => None,
+        })
+    }
+}
