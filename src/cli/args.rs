@@ -84,6 +84,10 @@ pub(super) struct Run {
     #[arg(long)]
     pub json: bool,
 
+    /// Print what real programs wrote to standard output and standard error, with time and machine
+    #[arg(long)]
+    pub logs: bool,
+
     /// Write everything that happened to this file (`replay` reads it)
     #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
     pub trace: Option<PathBuf>,
@@ -245,6 +249,10 @@ pub(super) struct Replay {
     /// Write a page for a browser to this file: the run as a picture, step by step
     #[arg(long, value_name = "PAGE")]
     pub html: Option<PathBuf>,
+
+    /// Print what real programs wrote to standard output and standard error, with time and machine
+    #[arg(long, conflicts_with = "until")]
+    pub logs: bool,
 
     /// Stop at this moment, like 12.5s or e212, and show the cluster as it was
     #[arg(long, value_name = "TIME|EVENT", conflicts_with = "html")]

@@ -1,16 +1,24 @@
 //! Makes pages for a browser from a scenario's runs.
 
-use retrial_checker::Trial;
+use std::sync::Arc;
+
 use retrial_history::Message;
-use retrial_report::Origin;
+use retrial_plan::Plan;
+use retrial_report::{Origin, Report};
 use retrial_scenario::Scenario;
 use retrial_trial::run_trial_with_messages;
 use retrial_viewer::{Catalogue, Link, Page, Question, Shown};
 
 use super::scenarios::about;
 
-/// A trial, and the messages on its network.
-pub(super) type Ran = (Trial, Vec<Message>);
+/// A judged trial, and the messages on its network.
+pub(super) type Ran = (Report, Vec<Message>);
+
+/// Runs and judges one trial.
+pub(super) fn run_one(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> Ran {
+    let (trial, messages) = run_trial_with_messages(plan, variant, seed);
+    (Report::new(trial), messages)
+}
 
 /// Runs a scenario and its variants, or one seed of the scenario alone.
 pub(super) fn run_all(scenario: &Scenario, seed: Option<u64>) -> Vec<Ran> {
@@ -18,7 +26,7 @@ pub(super) fn run_all(scenario: &Scenario, seed: Option<u64>) -> Vec<Ran> {
     let variants = variants.map(|variant| (Some(variant.id.as_str()), &variant.plan));
     let seed = seed.unwrap_or(scenario.plan.run.seed);
     let all = [(None, &scenario.plan)].into_iter().chain(variants);
-    all.map(|(variant, plan)| run_trial_with_messages(plan, variant, seed)).collect()
+    all.map(|(variant, plan)| run_one(plan, variant, seed)).collect()
 }
 
 /// Returns the page of a scenario's runs, in English without a `language`.
@@ -43,9 +51,9 @@ pub(super) fn page(
         links,
         language,
     };
-    let shown = ran.iter().map(|(trial, messages)| Shown {
-        trial,
-        about: about(scenario, trial.variant.as_deref()),
+    let shown = ran.iter().map(|(report, messages)| Shown {
+        report,
+        about: about(scenario, report.trial.variant.as_deref()),
         messages,
     });
     page.html(&shown.collect::<Vec<_>>())

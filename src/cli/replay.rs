@@ -2,10 +2,10 @@
 
 use anyhow::Context;
 use retrial_checker::Trial;
-use retrial_report::{BASE, closing, moment, read_trace, trial_page};
-use retrial_trial::run_trial_with_messages;
+use retrial_report::{BASE, closing, logs, moment, read_trace, trial_page};
 use retrial_viewer::{Page, Shown};
 
+use super::page::{Ran, run_one};
 use super::{args::Replay, exit::Exit, scenarios, streams::Streams};
 
 /// Returns the exit code of a run, or 3 if a trial did not repeat.
@@ -17,22 +17,23 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
     let look = streams.look();
     let began = std::time::Instant::now();
     let mut exit = Exit::AsExpected;
-    let mut trials: Vec<Trial> = Vec::new();
-    let mut messages = Vec::new();
+    let mut ran: Vec<Ran> = Vec::new();
     let mut compared = String::new();
     for recording in &recordings {
-        let (trial, sent) =
-            run_trial_with_messages(&recording.plan, recording.variant.as_deref(), recording.seed);
-        messages.push(sent);
-        exit = exit.worst(Exit::of_trial(&trial));
+        let (report, sent) = run_one(&recording.plan, recording.variant.as_deref(), recording.seed);
+        let trial = &report.trial;
+        exit = exit.worst(Exit::of_trial(trial));
+        if args.logs {
+            streams.print(&logs(trial))?;
+        }
         if let Some(until) = args.until {
-            let shown = moment(&trial, until, &look).map_err(anyhow::Error::msg)?;
+            let shown = moment(&report, until, &look).map_err(anyhow::Error::msg)?;
             streams.print(&shown)?;
-        } else if trials.is_empty() {
-            streams.print(&trial_page(&trial, recordings.len() - 1, None, &look))?;
+        } else if ran.is_empty() {
+            streams.print(&trial_page(&report, recordings.len() - 1, None, &look))?;
         }
         let variant = recording.variant.as_deref().unwrap_or(BASE);
-        match recording.difference(&trial) {
+        match recording.difference(trial) {
             None => compared.push_str(&format!(
                 "✓ {variant}, seed {}: the same trace again, {}\n",
                 trial.seed,
@@ -43,9 +44,9 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
                 exit = exit.worst(Exit::NotDeterministic);
             }
         }
-        trials.push(trial);
+        ran.push((report, sent));
     }
-    let shown: Vec<&Trial> = trials.iter().collect();
+    let shown: Vec<&Trial> = ran.iter().map(|(report, _)| &report.trial).collect();
     streams.print(&closing(&shown, &recordings[0].origin, began.elapsed(), &look))?;
     streams.print(&look.finish(compared))?;
     if let Some(file) = &args.html {
@@ -61,8 +62,7 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
             links: &[],
             language: None,
         };
-        let shown = trials.iter().zip(&messages);
-        let shown = shown.map(|(trial, messages)| Shown { trial, about: None, messages });
+        let shown = ran.iter().map(|(report, messages)| Shown { report, about: None, messages });
         let html = page.html(&shown.collect::<Vec<_>>());
         scenarios::write(file, &html).context("failed to write the page")?;
     }

@@ -4,12 +4,14 @@ use std::{sync::Arc, time::Instant};
 
 use anyhow::{Context, bail};
 use retrial_checker::Trial;
-use retrial_report::{BASE, RELEASE, closing, difference, trial_page, variant_line, write_trace};
+use retrial_report::{
+    BASE, RELEASE, closing, difference, logs, trial_page, variant_line, write_trace,
+};
 use retrial_scenario::Problems;
-use retrial_trial::{Release, run_trial, run_trial_with_messages};
+use retrial_trial::{Release, run_trial};
 
 use super::args::{Run, Seeds};
-use super::page::{Ran, page};
+use super::page::{Ran, page, run_one};
 use super::scenarios::{self, Loaded, about};
 use super::sweep::{self, Case, Format};
 use super::{ask, exit::Exit, streams::Streams};
@@ -59,6 +61,8 @@ pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
         repeats: if args.twice { sweep::Repeats::All } else { sweep::Repeats::Some },
         threads: sweep::threads(args.jobs),
         trace: args.trace.clone(),
+        shows_logs: args.logs,
+        shows_holds: one_file,
     };
     sweep::sweep(cases, &options, streams)
 }
@@ -125,11 +129,14 @@ fn tell(
     for case in cases {
         let seed = *case.seeds.start();
         let variant = case.variant.as_deref();
-        let (trial, sent) = run_trial_with_messages(&case.plan, variant, seed);
-        exit = exit.worst(Exit::of_trial(&trial));
+        let (report, sent) = run_one(&case.plan, variant, seed);
+        exit = exit.worst(Exit::of_trial(&report.trial));
+        if args.logs {
+            streams.print(&logs(&report.trial))?;
+        }
         let about = about(&loaded.scenario, variant);
         if ran.is_empty() {
-            streams.print(&trial_page(&trial, cases.len() - 1, about, &look))?;
+            streams.print(&trial_page(&report, cases.len() - 1, about, &look))?;
             if let (Some(predict), Some(answer)) = (&loaded.scenario.predict, answer) {
                 streams.print(&ask::compare(predict, answer))?;
             }
@@ -137,17 +144,17 @@ fn tell(
                 streams.print("\n")?;
             }
         } else {
-            streams.print(&variant_line(&trial, about, width, &look))?;
+            streams.print(&variant_line(&report, about, width, &look))?;
         }
         if args.twice {
-            exit = exit.worst(repeat(case, &trial, streams)?);
+            exit = exit.worst(repeat(case, &report.trial, streams)?);
         }
-        ran.push((trial, sent));
+        ran.push((report, sent));
     }
     if let Some(takeaway) = &loaded.scenario.takeaway {
         streams.print(&retrial_report::takeaway(takeaway, &look))?;
     }
-    let shown: Vec<&Trial> = ran.iter().map(|(trial, _)| trial).collect();
+    let shown: Vec<&Trial> = ran.iter().map(|(report, _)| &report.trial).collect();
     streams.print(&closing(&shown, &loaded.origin, began.elapsed(), &look))?;
     write_files(args, loaded, &ran)?;
     Ok(exit)
@@ -157,7 +164,8 @@ fn tell(
 fn write_files(args: &Run, loaded: &Loaded, ran: &[Ran]) -> anyhow::Result<()> {
     let Loaded { scenario, origin } = loaded;
     if let Some(file) = &args.trace {
-        let text: String = ran.iter().map(|(trial, _)| write_trace(trial, origin)).collect();
+        let text: String =
+            ran.iter().map(|(report, _)| write_trace(&report.trial, origin)).collect();
         scenarios::write(file, &text).context("failed to write the trace")?;
     }
     if let Some(file) = &args.html {

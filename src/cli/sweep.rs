@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use std::{io, num::NonZeroUsize, ops::RangeInclusive, path::PathBuf, sync::Arc};
 
 use anyhow::{Context, bail};
-use retrial_checker::Trial;
 use retrial_plan::Plan;
 use retrial_report::{
-    Look, Origin, Tally, finished_line, run_lines, sweep_line, sweep_summary, write_trace,
+    Look, Origin, Report, Tally, finished_line, logs, printed_lines, run_lines, sweep_holds,
+    sweep_line, sweep_summary, write_trace,
 };
 use retrial_trial::Job;
 use retrial_types::SortedMap;
@@ -73,6 +73,10 @@ pub(super) struct Options {
     pub repeats: Repeats,
     pub threads: usize,
     pub trace: Option<PathBuf>,
+    /// True if the output of real programs is printed.
+    pub shows_logs: bool,
+    /// True if the guarantees that hold are listed, too.
+    pub shows_holds: bool,
 }
 
 /// Returns the number of threads that `--jobs` asks for, or else that of the cores.
@@ -125,14 +129,19 @@ pub(super) fn sweep(
     }
     let progress = Progress::new(streams, jobs.len());
     let gather = Lock::new(Gather::new(cases, places, options, look, streams, progress));
-    retrial_trial::sweep(&jobs, options.threads, Job::run, |index, trial| {
-        let mut gather = gather.lock();
-        gather.done(index, trial);
-        if interrupt.is_pressed() {
-            let _ = gather.summary(began.elapsed(), Exit::Interrupted);
-            std::process::exit(i32::from(Exit::Interrupted.code()));
-        }
-    });
+    retrial_trial::sweep(
+        &jobs,
+        options.threads,
+        |job| Report::new(job.run()),
+        |index, report| {
+            let mut gather = gather.lock();
+            gather.done(index, report);
+            if interrupt.is_pressed() {
+                let _ = gather.summary(began.elapsed(), Exit::Interrupted);
+                std::process::exit(i32::from(Exit::Interrupted.code()));
+            }
+        },
+    );
     let mut gather = gather.into_inner();
     if let Some(error) = gather.failed_to_print.take() {
         return Err(error.into());
@@ -195,11 +204,10 @@ struct Gather<'s, 'io> {
     places: Vec<Place>,
     /// The case whose line is printed next.
     next: usize,
-    format: Format,
+    options: &'s Options,
     look: Look,
     lines: InOrder,
     traces: InOrder,
-    wants_traces: bool,
     progress: Progress,
     streams: &'s mut Streams<'io>,
     since: Instant,
@@ -211,7 +219,7 @@ impl<'s, 'io> Gather<'s, 'io> {
     fn new(
         cases: Vec<Case>,
         places: Vec<Place>,
-        options: &Options,
+        options: &'s Options,
         look: Look,
         streams: &'s mut Streams<'io>,
         progress: Progress,
@@ -230,11 +238,10 @@ impl<'s, 'io> Gather<'s, 'io> {
             cases,
             places,
             next: 0,
-            format: options.format,
+            options,
             look,
             lines: InOrder::default(),
             traces: InOrder::default(),
-            wants_traces: options.trace.is_some(),
             progress,
             streams,
             since: Instant::now(),
@@ -243,16 +250,23 @@ impl<'s, 'io> Gather<'s, 'io> {
     }
 
     /// Handles the trial of job `index`.
-    fn done(&mut self, index: usize, trial: &Trial) {
+    fn done(&mut self, index: usize, report: &Report) {
+        let trial = &report.trial;
         let place = &self.places[index];
         let case = &mut self.cases[place.case];
         case.left -= 1;
         if place.is_first {
-            case.tally.add(trial);
-            if self.format == Format::JsonLines {
-                self.lines.add(place.run, run_lines(trial, &case.origin));
-            }
-            if self.wants_traces {
+            case.tally.add_report(report);
+            let text = match (self.options.format, self.options.shows_logs) {
+                (Format::Text, false) => String::new(),
+                (Format::Text, true) => logs(trial),
+                (Format::JsonLines, false) => run_lines(report, &case.origin),
+                (Format::JsonLines, true) => {
+                    printed_lines(trial) + &run_lines(report, &case.origin)
+                }
+            };
+            self.lines.add(place.run, text);
+            if self.options.trace.is_some() {
                 self.traces.add(place.run, write_trace(trial, &case.origin));
             }
         }
@@ -283,8 +297,11 @@ impl<'s, 'io> Gather<'s, 'io> {
         while let Some(case) = self.cases.get_mut(self.next).filter(|case| case.left == 0) {
             case.tally.wall = self.since.elapsed();
             self.since += case.tally.wall;
-            if self.format == Format::Text {
+            if self.options.format == Format::Text {
                 text.push_str(&sweep_line(&case.tally, &self.look));
+                if self.options.shows_holds {
+                    text.push_str(&sweep_holds(&case.tally, &self.look));
+                }
             }
             self.next += 1;
         }
@@ -304,7 +321,7 @@ impl<'s, 'io> Gather<'s, 'io> {
         self.progress.finish();
         // After an interrupt, cases that did not begin are left out.
         let begun = self.cases.iter().filter(|case| case.tally.runs > 0);
-        let text = match self.format {
+        let text = match self.options.format {
             Format::Text => {
                 let all = begun.map(|case| (&case.tally, &case.origin));
                 sweep_summary(all, wall, &self.look)

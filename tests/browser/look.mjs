@@ -48,6 +48,7 @@ const sizes = () =>
     [".says", ".strip td"].map((one) => parseFloat(getComputedStyle(document.querySelector(one)).fontSize) >= 20),
   );
 console.log("title:", await page.title());
+console.log("the finding:", await text(page, ".finding"));
 await moment("it opens with");
 console.log("its letters can be read from the back:", ...(await sizes()));
 console.log("it is drawn, not too wide, and next is in view:", ...(await measure(page)));
@@ -62,6 +63,7 @@ await page.keyboard.press("ArrowRight");
 await moment("two moments later");
 await page.locator(".violation button").nth(3).click();
 console.log("a piece of evidence:", await text(page, ".says"));
+console.log("the remedy:", await text(page, ".violation[open] .remedy"));
 const colour = (selector) => page.locator(selector).first().evaluate((one) => getComputedStyle(one).color);
 const verdict = page.locator(".verdicts > li", { hasText: "violated" });
 console.log("the broken guarantee:", (await verdict.locator("b").first().innerText()).trim());

@@ -211,6 +211,30 @@ fn a_replay_stops_at_a_moment_and_shows_the_cluster() {
 }
 
 #[test]
+fn the_output_of_a_program_is_shown_by_run_replay_json_and_page() {
+    let dir = tempfile::tempdir().unwrap();
+    let paths = ["t.scenario.toml", "t.trace", "t.html"].map(|name| dir.path().join(name));
+    let [file, trace, page] = paths.each_ref().map(|path| path.to_str().unwrap());
+    let text = r#"
+scenario = 1
+title = "It prints"
+[topics.orders]
+[producers.shop]
+topic = "orders"
+program = ["sh", "-c", "echo to' 'stdout; echo to' 'stderr >&2"]
+"#;
+    scenarios::write(&paths[0], text).unwrap();
+    let lines = ["s  shop  to stdout\n", "s  shop  to stderr\n"];
+    assert!(!retrial(&["run", file]).1.contains(lines[0]));
+    assert_has(&retrial(&["run", file, "--logs", "--trace", trace, "--html", page]).1, &lines);
+    assert_has(&retrial(&["replay", trace, "--logs"]).1, &lines);
+    assert_has(&retrial(&["run", file, "--logs", "--seeds", "1..=2"]).1, &lines);
+    let json = retrial(&["run", file, "--logs", "--json"]).1;
+    assert_has(&json, &[r#""type":"printed""#, r#""node":"shop","line":"to stderr""#]);
+    assert_has(&text_of(&paths[2]), &[r#","to stdout"]"#, r#","to stderr"]"#]);
+}
+
+#[test]
 fn two_runs_are_lined_up_from_where_they_part() {
     let lesson = scenario(LESSON);
     let (exit, out, err) = retrial(&["diff", &lesson, "--variant", "commit-after"]);

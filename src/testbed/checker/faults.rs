@@ -12,7 +12,7 @@ use retrial_types::SortedMap;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct FaultModel {
     /// The number of each kind; 0 for one that lasted for the whole trial.
-    survived: SortedMap<FaultKind, u64>,
+    pub survived: SortedMap<FaultKind, u64>,
     /// The number of faults that came after all work was done, and so tested nothing.
     pub too_late: u64,
 }
@@ -31,11 +31,6 @@ impl FaultModel {
             faults.survived.insert(FaultKind::LosePackets, 0);
         }
         faults
-    }
-
-    /// Returns the kinds of fault that were survived.
-    pub fn kinds(&self) -> impl Iterator<Item = FaultKind> + '_ {
-        self.survived.keys().copied()
     }
 }
 

@@ -141,7 +141,9 @@ pub(crate) fn unknown(
 ) -> Verdict {
     use Exemption::{DeletedBeforeStart, DeletedByPolicy};
     let is_open = match why {
-        Unknown::NothingToCheck | Unknown::NotApplicable => false,
+        Unknown::NothingToCheck | Unknown::NotApplicable | Unknown::NoEffect | Unknown::NoGroup => {
+            false
+        }
         Unknown::AllExcluded => {
             [DeletedBeforeStart, DeletedByPolicy].iter().any(|it| excluded.contains_key(it))
         }

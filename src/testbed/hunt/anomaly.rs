@@ -4,7 +4,7 @@ use std::{fmt, time::Duration};
 
 use retrial_checker::{Evidence, Trial, TrialEnd, Verdict, survey};
 use retrial_plan::{Cause, Expectation, Guarantee};
-use retrial_report::{Look, Signs, as_expected, difference, verdicts};
+use retrial_report::{Look, Signs, as_expected, difference, expectations};
 use serde::{Deserialize, Serialize};
 
 /// One in so many seeds runs twice.
@@ -84,7 +84,7 @@ impl Find {
         if as_expected(trial) {
             return None;
         }
-        let text = verdicts(trial, &Look::new(Look::DEFAULT_WIDTH, Signs::Unicode));
+        let text = expectations(trial, &Look::new(Look::DEFAULT_WIDTH, Signs::Unicode));
         let text = anstream::adapter::strip_str(&text).to_string();
         let find = Find::new(trial, Anomaly::Unmet, "the file expects something else", &[]);
         Some(Find { story: text.lines().map(str::to_owned).collect(), ..find })

@@ -1,15 +1,19 @@
 //! Writes results for programs: one JSON object per line, each with `"v": 1`.
 //!
-//! Each run has a `run-started`, a `step-fired` per step, an `expectation` per expectation and a `run-finished`.
-//! `finished` ends the output. Times are virtual nanoseconds. Keys may be added without a new version; none changes its
-//! meaning.
+//! Each run has a `run-started`, a `step-fired` per step, a `verdict` per verdict in the order of the terminal, an
+//! `expectation` per expectation and a `run-finished`. With `--logs`, a `printed` per line of a program comes before them.
+//! `finished` ends the output. Times are virtual nanoseconds. Keys and types may be added without a new version; none
+//! changes its meaning.
+
+use std::collections::BTreeMap;
 
 use retrial_checker::{Judgement, Trial, Verdict, Violation};
 use retrial_history::TrialEvent;
 use schemars::{JsonSchema, schema_for};
 use serde::Serialize;
 
-use super::{Origin, as_expected, engine, words};
+use super::survey::{Entry, Report};
+use super::{Origin, advice::bug, as_expected, engine, finding, printed, words};
 
 /// Version of the format.
 const VERSION: u32 = 1;
@@ -39,6 +43,27 @@ enum What<'a> {
         at: u64,
         action: String,
     },
+    Printed {
+        variant: Option<&'a str>,
+        seed: u64,
+        event: u32,
+        at: u64,
+        node: &'a str,
+        line: &'a str,
+    },
+    Verdict {
+        guarantee: String,
+        of: &'a str,
+        /// The verdict in one line, with its basis or its reason.
+        actual: &'a str,
+        #[serde(flatten)]
+        result: ResultLine<'a>,
+        /// The scenario's expectation for this verdict, if it has one.
+        expected: Option<String>,
+        met: Option<bool>,
+        /// False for the guarantees that hold and that the terminal lists by name only.
+        prominent: bool,
+    },
     Expectation {
         index: usize,
         subject: String,
@@ -46,13 +71,13 @@ enum What<'a> {
         expected: String,
         actual: &'a str,
         met: bool,
-        verdict: Option<&'static str>,
-        /// For a verdict that holds: the kinds of fault that occurred in the run.
-        under: Option<Vec<String>>,
-        violations: Vec<ViolationLine<'a>>,
+        #[serde(flatten)]
+        result: ResultLine<'a>,
     },
     RunFinished {
         passed: bool,
+        /// The result in plain words.
+        finding: String,
         variant: Option<&'a str>,
         seed: u64,
         end: String,
@@ -69,6 +94,37 @@ enum What<'a> {
     },
 }
 
+/// A verdict. All of it is empty for a fact.
+#[derive(Default, Serialize, JsonSchema)]
+struct ResultLine<'a> {
+    /// `holds`, `violated` or `unknown`.
+    verdict: Option<&'static str>,
+    /// For a verdict that holds: the kinds of fault that it survived.
+    under: Option<Vec<String>>,
+    /// For a verdict that holds: what it rests on.
+    basis: Option<BasisLine>,
+    /// For an unknown verdict: why, and the remedy if there is one.
+    reason: Option<&'a str>,
+    violations: Vec<ViolationLine<'a>>,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+struct BasisLine {
+    /// The number of things that were checked.
+    checked: u64,
+    /// Their name, in the singular: `record`, `commit`.
+    unit: &'static str,
+    /// The number of survived faults of each kind; 0 for one that lasted for the whole trial.
+    faults: BTreeMap<String, u64>,
+    /// The number of faults that came after all work was done.
+    faults_after_work: u64,
+    /// The number of things that each exemption left out.
+    excluded: BTreeMap<String, u64>,
+    /// A limit of the observation.
+    caveat: Option<&'static str>,
+}
+
 #[derive(Serialize, JsonSchema)]
 struct ViolationLine<'a> {
     anomaly: &'a str,
@@ -76,6 +132,10 @@ struct ViolationLine<'a> {
     cause: String,
     records: Vec<String>,
     why: Vec<WhyLine<'a>>,
+    /// If the cause is a bug: a sentence that names the faulty software.
+    bug: Option<&'static str>,
+    /// One sentence on what to change.
+    remedy: &'static str,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -91,8 +151,9 @@ pub fn lines_schema() -> serde_json::Value {
     schema_for!(Line<'static>).into()
 }
 
-/// Returns the lines of one run: its start, its steps, its expectations and its end.
-pub fn run_lines(trial: &Trial, origin: &Origin) -> String {
+/// Returns the lines of one run: its start, its steps, its verdicts, its expectations and its end.
+pub fn run_lines(report: &Report, origin: &Origin) -> String {
+    let trial = &report.trial;
     let plan = &trial.plan;
     let variant = trial.variant.as_deref();
     let mut lines = vec![What::RunStarted {
@@ -114,6 +175,7 @@ pub fn run_lines(trial: &Trial, origin: &Origin) -> String {
             });
         }
     }
+    lines.extend(report.entries.iter().map(|entry| verdict(trial, entry)));
     for judgement in &trial.judgements {
         lines.push(expectation(trial, judgement));
     }
@@ -123,6 +185,7 @@ pub fn run_lines(trial: &Trial, origin: &Origin) -> String {
     });
     lines.push(What::RunFinished {
         passed: as_expected(trial),
+        finding: finding(report).join(" "),
         variant,
         seed: trial.seed,
         end: super::verdicts::end(trial).unwrap_or_else(|| "finished".to_owned()),
@@ -133,6 +196,19 @@ pub fn run_lines(trial: &Trial, origin: &Origin) -> String {
         reproduce: origin.reproduce(variant, trial.seed),
     });
     lines.into_iter().map(line).collect()
+}
+
+/// Returns a line for each line that a real program printed.
+pub fn printed_lines(trial: &Trial) -> String {
+    let lines = printed(trial).map(|(event, line)| What::Printed {
+        variant: trial.variant.as_deref(),
+        seed: trial.seed,
+        event: event.id.0,
+        at: event.at,
+        node: &event.node,
+        line,
+    });
+    lines.map(line).collect()
 }
 
 /// Returns the last line of a command, which counts its runs.
@@ -147,22 +223,22 @@ fn line(what: What) -> String {
     text
 }
 
+fn verdict<'a>(trial: &'a Trial, entry: &'a Entry) -> What<'a> {
+    let judgement = entry.judgement(trial);
+    What::Verdict {
+        guarantee: entry.guarantee.to_string(),
+        of: &entry.of,
+        actual: &entry.actual,
+        result: result(trial, &entry.verdict),
+        expected: judgement.map(|it| words::expected(&trial.plan.expectations[it.expectation])),
+        met: judgement.map(|it| it.met),
+        prominent: entry.is_prominent(),
+    }
+}
+
 fn expectation<'a>(trial: &'a Trial, judgement: &'a Judgement) -> What<'a> {
     let expectation = &trial.plan.expectations[judgement.expectation];
     let (subject, of) = words::subject(expectation);
-    let (verdict, violations) = match &judgement.verdict {
-        None => (None, &[][..]),
-        Some(Verdict::Holds { .. }) => (Some("holds"), &[][..]),
-        Some(Verdict::Violated { violations }) => (Some("violated"), violations.as_slice()),
-        Some(Verdict::Unknown { .. }) => (Some("unknown"), &[][..]),
-    };
-    let under = match &judgement.verdict {
-        Some(Verdict::Holds { under, .. }) => {
-            Some(under.kinds().map(|kind| kind.to_string().replace(' ', "-")).collect())
-        }
-        _ => None,
-    };
-    let violations = violations.iter().map(|it| violation_line(trial, it)).collect();
     What::Expectation {
         index: judgement.expectation,
         subject,
@@ -170,9 +246,38 @@ fn expectation<'a>(trial: &'a Trial, judgement: &'a Judgement) -> What<'a> {
         expected: words::expected(expectation),
         actual: &judgement.actual,
         met: judgement.met,
-        verdict,
-        under,
-        violations,
+        result: judgement.verdict.as_ref().map(|it| result(trial, it)).unwrap_or_default(),
+    }
+}
+
+fn result<'a>(trial: &'a Trial, verdict: &'a Verdict) -> ResultLine<'a> {
+    match verdict {
+        Verdict::Holds { examined, unit, under, excluded, caveat } => {
+            let faults = under.survived.iter();
+            let faults = faults.map(|(kind, count)| (kind.to_string().replace(' ', "-"), *count));
+            let basis = BasisLine {
+                checked: *examined,
+                unit,
+                faults: faults.collect(),
+                faults_after_work: under.too_late,
+                excluded: excluded.iter().map(|(name, count)| (name.to_string(), *count)).collect(),
+                caveat: *caveat,
+            };
+            ResultLine {
+                verdict: Some("holds"),
+                under: Some(basis.faults.keys().cloned().collect()),
+                basis: Some(basis),
+                ..ResultLine::default()
+            }
+        }
+        Verdict::Violated { violations } => ResultLine {
+            verdict: Some("violated"),
+            violations: violations.iter().map(|it| violation_line(trial, it)).collect(),
+            ..ResultLine::default()
+        },
+        Verdict::Unknown { reason, .. } => {
+            ResultLine { verdict: Some("unknown"), reason: Some(reason), ..ResultLine::default() }
+        }
     }
 }
 
@@ -187,5 +292,7 @@ fn violation_line<'a>(trial: &'a Trial, violation: &'a Violation) -> ViolationLi
         cause: violation.cause.to_string(),
         records: violation.records.iter().map(ToString::to_string).collect(),
         why: why.collect(),
+        bug: bug(trial, violation),
+        remedy: violation.cause.remedy(),
     }
 }

@@ -1,23 +1,17 @@
 //! Draws each partition's log as a strip, with the deliveries and processing of each record in each group below it.
 //!
 //! A cell per offset shows `■` for a record in the log, `□` for one of an aborted transaction, and `C` or `A` for the
-//! marker that ends a transaction. For a group it shows `✗` for never, `1`, `2` for how often, and `·` for a record that
-//! is not for it: before it began to read, or not committed. A long log shows only the offsets near something unusual,
-//! and a log without any becomes one line.
+//! marker that ends a transaction. For a group it shows `✗` for never, `?` for not seen, `1`, `2` for how often, and `·` for
+//! a record that is not for it: before it began to read, or not committed. A long log shows only the offsets near
+//! something unusual, and a log without any becomes one line.
 
-use std::sync::Arc;
-
-use retrial_checker::{Trial, Verdict};
-use retrial_history::{
-    ClientEvent, Event, Fate, Fates, FinalEvent, GroupSetup, History, LogChange, LoggedRecord,
-    PositionReason, TransactionResult,
-};
-use retrial_model::{Entries, Entry, Ledgers, Model};
-use retrial_plan::EffectKind;
+use retrial_history::{Event, LogChange, TransactionResult};
+use retrial_model::Model;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
 use super::look::{Tone, pad, width_of};
-use super::{Look, words};
+use super::records::{Reader, Records, Times, Transaction, partitions};
+use super::{Look, Report, words};
 
 /// Number of offsets shown on either side of a change.
 const AROUND: i64 = 2;
@@ -30,9 +24,11 @@ const LINES: usize = 24;
 const NAMED: usize = 6;
 
 /// Returns all strips as text with colours; empty if the trial read no log back.
-pub(crate) fn ledgers(trial: &Trial, look: &Look) -> String {
-    let ledgers = Model::of(&trial.history).ledgers;
-    let strips = strips(trial, &ledgers);
+pub(crate) fn ledgers(report: &Report, look: &Look) -> String {
+    let model = Model::of(&report.trial.history);
+    let mut partitions = partitions(report, &model);
+    partitions.sort_by(|one, other| one.partition.cmp(&other.partition));
+    let strips: Vec<Strip> = partitions.iter().filter_map(|it| Strip::new(&model, it)).collect();
     let mut out = String::new();
     let lines: usize = strips.iter().map(Strip::lines).sum();
     let mut room = LINES;
@@ -65,156 +61,27 @@ pub(crate) fn ledgers(trial: &Trial, look: &Look) -> String {
 }
 
 /// A row of counts below the log.
-#[derive(Default)]
 struct Row<'a> {
     name: String,
-    /// Number of times, by offset; offsets without an entry are 0.
-    counts: SortedMap<Offset, usize>,
+    reader: &'a Reader<'a>,
+    times: &'a Times,
+    /// False if a record without an event may have been done all the same.
+    is_certain: bool,
     /// Text after the row.
     note: String,
-    group: &'a str,
-    /// The first offset that the group had to read.
-    began: Offset,
-    /// Offsets that are not for the group.
-    others: SortedSet<Offset>,
 }
 
 struct Strip<'a> {
-    partition: &'a TopicPartition,
+    records: &'a Records<'a>,
     start: Offset,
     end: Offset,
-    records: SortedMap<Offset, &'a LoggedRecord>,
-    /// Records that are there twice, or after a later one of their producer. If there are any, the strip shows the
-    /// records' own numbers.
-    late: SortedSet<Offset>,
     /// The leader epoch that wrote each offset; empty if one epoch wrote all.
     epochs: SortedMap<Offset, i32>,
-    /// Offsets of acknowledged records that are not there in the end.
-    lost: SortedSet<Offset>,
-    /// Markers, and records in transactions that are not committed.
-    uncommitted: SortedMap<Offset, Uncommitted>,
     rows: Vec<Row<'a>>,
     /// True if any record is missing, repeated, late, or named by a verdict.
     odd: bool,
     /// Offsets that look different from the previous one.
     changes: SortedSet<Offset>,
-}
-
-/// An offset that consumers with `read_committed` do not get.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Uncommitted {
-    Marker(TransactionResult),
-    Record,
-}
-
-/// Returns the offsets of a log that are not for everyone.
-fn uncommitted(fates: &Fates<'_>, partition: &TopicPartition) -> SortedMap<Offset, Uncommitted> {
-    let mut found = SortedMap::new();
-    for (batch, fate) in fates.batches(partition) {
-        let kind = match (batch.marker, fate) {
-            (Some(result), _) => Uncommitted::Marker(result),
-            (None, Fate::Committed) => continue,
-            (None, Fate::Aborted | Fate::Open) => Uncommitted::Record,
-        };
-        for offset in batch.base.0..=batch.last.0 {
-            found.insert(Offset(offset), kind);
-        }
-    }
-    found
-}
-
-fn strips<'a>(trial: &'a Trial, ledgers: &Ledgers<'_>) -> Vec<Strip<'a>> {
-    let history = &trial.history;
-    let mut committed: SortedMap<(&str, &TopicPartition), Option<Offset>> = SortedMap::new();
-    for event in &history.events {
-        if let Some(FinalEvent::Committed { group, partition, offset }) = event.kind.final_event() {
-            committed.insert((group, partition), *offset);
-        }
-    }
-    let accused = accused(trial);
-    let lost = retrial_guarantees::lost_records(&Model::of(history));
-    let began = beginnings(history);
-    let fates = Fates::of(history);
-    let mut strips = Vec::new();
-    for event in &history.events {
-        let Some(FinalEvent::Log { partition, start, end, records }) = event.kind.final_event()
-        else {
-            continue;
-        };
-        let groups = history.setup.groups.iter().filter(|(_, group)| {
-            group.topics.iter().any(|topic| **topic == *partition.topic.as_str())
-        });
-        let mut strip = Strip {
-            partition,
-            start: *start,
-            end: *end,
-            records: records.iter().map(|record| (record.offset, record)).collect(),
-            late: late(records),
-            epochs: epochs(&history.events, partition),
-            lost: lost.get(partition).cloned().unwrap_or_default(),
-            uncommitted: uncommitted(&fates, partition),
-            rows: Vec::new(),
-            odd: false,
-            changes: SortedSet::new(),
-        };
-        let groups: Vec<(&Arc<str>, &GroupSetup)> = groups.collect();
-        for (name, group) in &groups {
-            let entries = ledgers.group(name).and_then(|group| group.get(partition));
-            let entries = entries.map(|entries| in_log(entries, &strip.records));
-            let committed = committed.get(&(&***name, partition)).copied().flatten();
-            if group.reader && entries.is_none() && committed.is_none() {
-                continue;
-            }
-            let prefix = if groups.len() > 1 { format!("{name} ") } else { String::new() };
-            let mut began = began.get(&(&***name, partition)).copied().unwrap_or_default();
-            // If a verdict says that a group missed a record, the group had to read it.
-            if let Some(first) = accused.get(partition).and_then(SortedSet::first)
-                && !group.reader
-            {
-                began = began.min(*first);
-            }
-            let mut rows = rows(name, &prefix, group, entries.as_ref(), committed, began);
-            let mut others = strip.uncommitted.clone();
-            others.retain(|_, kind| group.read_committed || matches!(kind, Uncommitted::Marker(_)));
-            let others: SortedSet<Offset> = others.keys().copied().collect();
-            rows.iter_mut().for_each(|row| row.others.clone_from(&others));
-            strip.rows.extend(rows);
-        }
-        strip.compare(&accused);
-        strips.push(strip);
-    }
-    strips.sort_by_key(|strip| strip.partition);
-    strips
-}
-
-/// Returns the offset at which each group began to read. A reset to the end does not count for a group, because the
-/// group had to read the records before it. A reader chose its partitions and its start.
-pub(super) fn beginnings(history: &History) -> SortedMap<(&str, &TopicPartition), Offset> {
-    let mut began: SortedMap<(&str, &TopicPartition), Offset> = SortedMap::new();
-    for event in &history.events {
-        let Some(ClientEvent::PositionSet { partition, offset, why }) = event.kind.client() else {
-            continue;
-        };
-        let mut groups = history.setup.groups.iter();
-        let of_node = groups.find(|(_, group)| group.members.contains(&event.node));
-        let Some((name, group)) = of_node else { continue };
-        let missed = *why == PositionReason::ResetToLatest && !group.reader;
-        let from = if missed { Offset(0) } else { *offset };
-        began.entry((name, partition)).and_modify(|it| *it = from.min(*it)).or_insert(from);
-    }
-    began
-}
-
-/// Returns the records that verdicts name.
-fn accused(trial: &Trial) -> SortedMap<&TopicPartition, SortedSet<Offset>> {
-    let mut accused: SortedMap<&TopicPartition, SortedSet<Offset>> = SortedMap::new();
-    for judgement in &trial.judgements {
-        let Some(Verdict::Violated { violations }) = &judgement.verdict else { continue };
-        for record in violations.iter().flat_map(|violation| &violation.records) {
-            accused.entry(&record.partition).or_default().insert(record.offset);
-        }
-    }
-    accused
 }
 
 /// Returns the leader epoch that wrote each offset, as found on a disk at the end.
@@ -229,84 +96,59 @@ fn epochs(events: &[Event], of: &TopicPartition) -> SortedMap<Offset, i32> {
     batches.flat_map(|b| (b.base.0..=b.last.0).map(|at| (Offset(at), b.epoch))).collect()
 }
 
-/// Returns the offsets of records that are there twice, or after a later one of the same producer.
-pub(super) fn late(records: &[LoggedRecord]) -> SortedSet<Offset> {
-    let mut highest: SortedMap<&str, u64> = SortedMap::new();
-    let mut late = SortedSet::new();
-    for record in records {
-        let Some(id) = &record.id else { continue };
-        if highest.get(&*id.producer).is_some_and(|highest| *highest >= id.number) {
-            late.insert(record.offset);
-        } else {
-            highest.insert(&id.producer, id.number);
-        }
+/// Returns the rows of a group; none for a reader that did not use the partition.
+fn rows<'a>(model: &Model<'_>, records: &Records<'_>, reader: &'a Reader<'a>) -> Vec<Row<'a>> {
+    let Reader { group, setup, .. } = *reader;
+    let committed = model.final_commits.get(&(group, &records.partition)).and_then(|it| it.1);
+    if setup.reader && reader.delivered.is_empty() && committed.is_none() {
+        return Vec::new();
     }
-    late
-}
-
-/// Returns the entry of the record that each offset holds at the end, or held last.
-fn in_log<'a>(
-    entries: &'a Entries,
-    records: &SortedMap<Offset, &LoggedRecord>,
-) -> SortedMap<Offset, &'a Entry> {
-    let mut found = SortedMap::new();
-    for (offset, here) in entries {
-        let entry = match records.get(offset) {
-            Some(logged) => {
-                here.iter().find(|entry| entry.record.is_none() || entry.record == logged.id)
-            }
-            None => here.last(),
-        };
-        found.extend(entry.map(|entry| (*offset, entry)));
-    }
-    found
-}
-
-/// Returns a number for each record that the group has received.
-fn counts(
-    entries: Option<&SortedMap<Offset, &Entry>>,
-    count: fn(&Entry) -> usize,
-) -> SortedMap<Offset, usize> {
-    entries.into_iter().flatten().map(|(offset, entry)| (*offset, count(entry))).collect()
-}
-
-fn rows<'a>(
-    name: &'a str,
-    prefix: &str,
-    group: &GroupSetup,
-    entries: Option<&SortedMap<Offset, &Entry>>,
-    committed: Option<Offset>,
-    began: Offset,
-) -> Vec<Row<'a>> {
-    let processed = counts(entries, |entry| entry.processed.len());
-    let effects = counts(entries, |entry| entry.effects.len());
-    // Appended effects repeat the row above, unless a crash came between the two.
-    let show_effect = group.effect != EffectKind::None && effects != processed;
-    let mut shown = vec![("delivered", counts(entries, |entry| entry.delivered.len()))];
-    if group.shows_work {
-        shown.push(("processed", processed));
-    }
-    if show_effect {
-        shown.push(("effect", effects));
-    }
-    let mut rows = Vec::new();
-    for (what, counts) in shown {
-        let label = format!("{prefix}{what}");
-        rows.push(Row { name: label, counts, group: name, began, ..Row::default() });
-    }
-    let note = match committed {
-        Some(offset) => format!("{name} committed {offset}"),
-        None if group.reader || group.delivery_limit.is_some() => String::new(),
-        None => format!("{name} committed nothing"),
+    let prefix = if records.readers.len() > 1 { format!("{group} ") } else { String::new() };
+    let kinds = [
+        ("delivered", Some(&reader.delivered)),
+        ("processed", setup.shows_work.then_some(&reader.processed)),
+        ("effect", reader.effects.as_ref()),
+    ];
+    let rows = kinds.into_iter().filter_map(|(what, times)| {
+        let is_certain = reader.is_certain || what == "delivered";
+        Some(Row {
+            name: format!("{prefix}{what}"),
+            reader,
+            times: times?,
+            is_certain,
+            note: String::new(),
+        })
+    });
+    let mut rows: Vec<Row> = rows.collect();
+    rows.last_mut().expect("one row or more").note = match committed {
+        Some(offset) => format!("{group} committed {offset}"),
+        None if setup.reader || setup.delivery_limit.is_some() => String::new(),
+        None => format!("{group} committed nothing"),
     };
-    rows.last_mut().expect("one row or more").note = note;
     rows
 }
 
-impl Strip<'_> {
+impl<'a> Strip<'a> {
+    /// Returns `None` if the log was not read back.
+    fn new(model: &Model<'_>, records: &'a Records<'a>) -> Option<Self> {
+        let log = records.log?;
+        let mut strip = Strip {
+            records,
+            start: log.start,
+            end: log.end,
+            epochs: epochs(&model.history.events, &records.partition),
+            rows: records.readers.iter().flat_map(|reader| rows(model, records, reader)).collect(),
+            odd: false,
+            changes: SortedSet::new(),
+        };
+        strip.compare();
+        Some(strip)
+    }
+
     /// Returns the number of lines that it takes if its offsets fit on one.
     fn lines(&self) -> usize {
-        let rare = [!self.late.is_empty(), !self.epochs.is_empty(), !self.lost.is_empty()];
+        let rare =
+            [!self.records.late.is_empty(), !self.epochs.is_empty(), !self.records.lost.is_empty()];
         3 + self.rows.len() + rare.iter().filter(|it| **it).count()
     }
 
@@ -316,24 +158,23 @@ impl Strip<'_> {
     }
 
     fn shown_end(&self) -> Offset {
-        self.lost.last().map_or(self.end, |last| self.end.max(*last + 1))
+        self.records.lost.last().map_or(self.end, |last| self.end.max(*last + 1))
     }
 
     /// Finds the unusual offsets, and those where the strip changes.
-    fn compare(&mut self, accused: &SortedMap<&TopicPartition, SortedSet<Offset>>) {
-        let named = accused.get(self.partition);
+    fn compare(&mut self) {
         let mut before = None;
         for offset in self.offsets() {
             // Markers are in their places, and no group gets them.
-            if matches!(self.uncommitted.get(&offset), Some(Uncommitted::Marker(_))) {
+            if self.records.is_marker(offset) {
                 continue;
             }
-            let there = self.records.contains_key(&offset);
+            let there = self.records.at(offset).is_some();
             let blamed =
-                self.late.contains(&offset) || named.is_some_and(|named| named.contains(&offset));
+                self.records.late.contains(&offset) || self.records.named.contains(&offset);
             let counts: Vec<usize> = self.rows.iter().map(|row| row.count(offset)).collect();
             let epoch = self.epochs.get(&offset).copied();
-            let lost = self.lost.contains(&offset);
+            let lost = self.records.lost.contains(&offset);
             self.odd |= !there || blamed || lost || self.rows.iter().any(|row| row.is_odd(offset));
             let state = Some((there, blamed, lost, epoch, counts));
             if before.is_some() && before != state {
@@ -345,16 +186,19 @@ impl Strip<'_> {
 
     /// Returns the line for a log without anything unusual.
     fn one_line(&self) -> String {
-        let mut line =
-            format!("    {}  {}", self.partition, words::count(self.records.len(), "record"));
+        let mut line = format!(
+            "    {}  {}",
+            self.records.partition,
+            words::count(self.records.logged().len(), "record")
+        );
         if self.end > self.start {
             line.push_str(&format!(", {}..{}", self.start, self.end.0 - 1));
         }
         let mut groups: SortedSet<String> = SortedSet::new();
         for row in &self.rows {
-            groups.insert(match row.began > self.start {
-                true => format!("{} (from {} on)", row.group, row.began),
-                false => row.group.to_owned(),
+            groups.insert(match row.reader.began > self.start {
+                true => format!("{} (from {} on)", row.reader.group, row.reader.began),
+                false => row.reader.group.to_owned(),
             });
         }
         if !groups.is_empty() && self.end > self.start {
@@ -388,13 +232,17 @@ impl Strip<'_> {
 
     fn draw(&self, look: &Look, out: &mut String) {
         let names = self.rows.iter().map(|row| width_of(&row.name));
-        let label = names.chain([width_of(&self.partition.to_string()), 9]).max().unwrap_or(9) + 2;
+        let label =
+            names.chain([width_of(&self.records.partition.to_string()), 9]).max().unwrap_or(9) + 2;
         let cell = (self.shown_end().0 - 1).max(0).to_string().len() + 1;
         // Subtract the blanks before the label, and leave room for the notes at the end of the last piece.
         let room = look.width.saturating_sub(4 + label + 2);
         let columns = self.columns();
         if columns.is_empty() {
-            out.push_str(&format!("    {}  empty, log-end {}\n\n", self.partition, self.end));
+            out.push_str(&format!(
+                "    {}  empty, log-end {}\n\n",
+                self.records.partition, self.end
+            ));
             return;
         }
         let pieces: Vec<&[Option<Offset>]> = columns.chunks((room / cell).max(8)).collect();
@@ -406,27 +254,29 @@ impl Strip<'_> {
     }
 
     fn draw_piece(&self, piece: &Piece<'_>, out: &mut String) {
-        let name = self.partition.to_string();
+        let name = self.records.partition.to_string();
         let bounds = match self.start.0 {
             0 => format!("log-end {}", self.end),
             start => format!("log-start {start}, log-end {}", self.end),
         };
         piece.line(&name, Tone::Strong, |offset| (offset.to_string(), Tone::Dim), &bounds, out);
-        let has_aborted = self.uncommitted.values().any(|kind| *kind == Uncommitted::Record);
-        let note = match (self.uncommitted.is_empty(), has_aborted) {
+        let transactions = &self.records.transactions;
+        let has_aborted = transactions.keys().any(|offset| self.records.is_aborted(*offset));
+        let note = match (transactions.is_empty(), has_aborted) {
             (true, _) => "",
             (false, false) => "C ends a transaction",
             (false, true) => "□ is not committed; C and A end transactions",
         };
         piece.line("log", Tone::Plain, |offset| self.logged(offset), note, out);
-        if !self.late.is_empty() {
+        if !self.records.late.is_empty() {
             piece.line("record", Tone::Plain, |offset| self.number(offset), "", out);
         }
         if !self.epochs.is_empty() {
             piece.line("epoch", Tone::Plain, |offset| self.epoch(offset), "", out);
         }
-        if !self.lost.is_empty() {
-            let gone = format!("{} gone", words::count(self.lost.len(), "acknowledged record"));
+        if !self.records.lost.is_empty() {
+            let gone =
+                format!("{} gone", words::count(self.records.lost.len(), "acknowledged record"));
             piece.line("acked", Tone::Plain, |offset| self.acked(offset), &gone, out);
         }
         for row in &self.rows {
@@ -436,12 +286,12 @@ impl Strip<'_> {
 
     /// Returns the sign for the record or marker at an offset.
     fn logged(&self, offset: Offset) -> (String, Tone) {
-        let (sign, tone) = match self.uncommitted.get(&offset) {
-            Some(Uncommitted::Marker(TransactionResult::Commit)) => ("C", Tone::Dim),
-            Some(Uncommitted::Marker(TransactionResult::Abort)) => ("A", Tone::Dim),
-            Some(Uncommitted::Record) => ("□", Tone::Doubt),
-            None if self.records.contains_key(&offset) => ("■", Tone::Accent),
-            None => ("·", Tone::Dim),
+        let (sign, tone) = match self.records.transaction(offset) {
+            Some(Transaction::Marker(TransactionResult::Commit)) => ("C", Tone::Dim),
+            Some(Transaction::Marker(TransactionResult::Abort)) => ("A", Tone::Dim),
+            Some(Transaction::Aborted) => ("□", Tone::Doubt),
+            _ if self.records.at(offset).is_some() => ("■", Tone::Accent),
+            _ => ("·", Tone::Dim),
         };
         (sign.to_owned(), tone)
     }
@@ -455,7 +305,7 @@ impl Strip<'_> {
 
     /// Returns the mark of an offset: whether the log still holds its acknowledged record.
     fn acked(&self, offset: Offset) -> (String, Tone) {
-        match self.lost.contains(&offset) {
+        match self.records.lost.contains(&offset) {
             true => ("✗".to_owned(), Tone::Bad),
             false => ("✓".to_owned(), Tone::Good),
         }
@@ -463,10 +313,10 @@ impl Strip<'_> {
 
     /// Returns the record's own number, marked if the record is late.
     fn number(&self, offset: Offset) -> (String, Tone) {
-        let Some(id) = self.records.get(&offset).and_then(|record| record.id.as_ref()) else {
+        let Some(id) = self.records.at(offset).and_then(|record| record.id.as_ref()) else {
             return ("·".to_owned(), Tone::Dim);
         };
-        let late = self.late.contains(&offset);
+        let late = self.records.late.contains(&offset);
         (id.number.to_string(), if late { Tone::Bad } else { Tone::Plain })
     }
 }
@@ -514,13 +364,13 @@ impl Piece<'_> {
 
 impl Row<'_> {
     fn count(&self, offset: Offset) -> usize {
-        self.counts.get(&offset).copied().unwrap_or(0)
+        self.times.get(&offset).map_or(0, Vec::len)
     }
 
     /// True if the record was counted more than once, or never although the group had to read it.
     fn is_odd(&self, offset: Offset) -> bool {
         match self.count(offset) {
-            0 => offset >= self.began && !self.others.contains(&offset),
+            0 => self.reader.owed.contains(&offset),
             count => count > 1,
         }
     }
@@ -528,6 +378,7 @@ impl Row<'_> {
     fn cell(&self, offset: Offset) -> (String, Tone) {
         match self.count(offset) {
             0 if !self.is_odd(offset) => ("·".to_owned(), Tone::Dim),
+            0 if !self.is_certain => ("?".to_owned(), Tone::Doubt),
             0 => ("✗".to_owned(), Tone::Bad),
             1 => ("1".to_owned(), Tone::Plain),
             more => (more.to_string(), Tone::Doubt),

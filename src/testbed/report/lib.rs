@@ -3,8 +3,13 @@
 //! | module | shows |
 //! |---|---|
 //! | `story` | one trial as a table of events by machine |
+//! | `records` | what became of each record, for `ledger` and `picture` |
 //! | `ledger` | each partition's log, and the processing of its records in each group |
-//! | `verdicts` | expectations met or not, with the chain of evidence |
+//! | `survey` | the verdicts that every form of report shows, in their order |
+//! | `finding` | their sum in plain words |
+//! | `verdicts` | verdicts and expectations, with the chain of evidence |
+//! | `advice` | whose bug a violation is, and what to change |
+//! | `logs` | the output of real programs |
 //! | `sweep` | many seeds of many scenarios |
 //! | `json` | the same as JSON lines |
 //! | `picture` | the cluster at each moment, as tables of cells |
@@ -14,13 +19,15 @@
 //! | `client_scripts` | a scenario as programs for a real client |
 //! | `trace` | all events, to be read and to be replayed |
 //!
-//! It sees the history, the plan and the trial's judgements, and nothing of the machinery behind them.
+//! It sees the history and its model, the plan and the verdicts, and nothing of the machinery behind them.
 
+mod advice;
 mod client_scripts;
-mod cluster;
 mod comparison;
+mod finding;
 mod json;
 mod ledger;
+mod logs;
 mod look;
 mod moment;
 mod origin;
@@ -28,6 +35,7 @@ mod page;
 mod parting;
 mod picture;
 mod reasons;
+mod records;
 mod repeat;
 mod sentence;
 mod story;
@@ -40,8 +48,10 @@ mod words;
 
 pub use client_scripts::client_scripts;
 pub use comparison::{Disagreement, Scope, disagreements};
-pub use json::{finished_line, lines_schema, run_lines};
+pub use finding::finding;
+pub use json::{finished_line, lines_schema, printed_lines, run_lines};
 pub(crate) use ledger::ledgers;
+pub use logs::{logs, printed};
 pub use look::{Look, Signs, fit};
 pub use moment::{Moment, moment};
 pub(crate) use origin::engine;
@@ -51,11 +61,13 @@ pub use parting::parting;
 pub use picture::{Cell, Change, Picture, Row, Table, picture};
 pub use repeat::difference;
 pub use sentence::sentence;
-pub use story::{Line, story, story_lines};
-pub use sweep::{sweep_line, sweep_summary};
+pub(crate) use story::story;
+pub use story::{Line, story_lines};
+pub use survey::Report;
+pub use sweep::{sweep_holds, sweep_line, sweep_summary};
 pub use tally::{Failure, Tally};
 pub use trace::{read_trace, write_trace};
-pub use verdicts::{as_expected, variant_line, verdicts};
+pub use verdicts::{as_expected, expectations, variant_line};
 
 #[cfg(test)]
 mod tests;

@@ -2,13 +2,13 @@
 
 use std::{fmt, str::FromStr};
 
-use retrial_checker::Trial;
 use retrial_history::{Event, EventId};
+use retrial_model::Timelines;
 use retrial_plan::Span;
 
 use super::look::{Tone, pad, width_of, wrap};
 use super::picture::{Cell, Row, Table, picture};
-use super::{Look, cluster::Cluster, sentence::sentence, story, words};
+use super::{Look, Report, sentence::sentence, story, words};
 
 /// A moment of a trial.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -43,7 +43,8 @@ impl fmt::Display for Moment {
 }
 
 /// Returns the story up to the moment, and the cluster's state then.
-pub fn moment(trial: &Trial, moment: Moment, look: &Look) -> Result<String, String> {
+pub fn moment(report: &Report, moment: Moment, look: &Look) -> Result<String, String> {
+    let trial = &report.trial;
     let events = &trial.history.events;
     let upto = match moment {
         Moment::At(nanos) => events.partition_point(|event| event.at <= nanos),
@@ -54,10 +55,9 @@ pub fn moment(trial: &Trial, moment: Moment, look: &Look) -> Result<String, Stri
         let end = words::time(events.last().map_or(0, |event| event.at));
         format!("the trial has no event at {moment}: it has e0 to e{last}, and ends at {end}")
     })?;
-    let mut before = trial.clone();
-    before.history.events.truncate(upto);
-    // Their evidence may come later.
-    before.judgements.clear();
+    // The evidence of verdicts may come later.
+    let mut before = Report { trial: trial.clone(), entries: Vec::new() };
+    before.trial.history.events.truncate(upto);
     let mut out = story(&before, look);
     let time = words::time(last.at);
     let head = format!("At {time}, after {}: {} {}", last.id, last.node, sentence(&last.kind));
@@ -66,8 +66,8 @@ pub fn moment(trial: &Trial, moment: Moment, look: &Look) -> Result<String, Stri
         out.push_str(&format!("{}\n", Tone::Strong.paint(&line)));
     }
     out.push('\n');
-    machines(&events[..upto], look, &mut out);
-    let picture = picture(trial, usize::MAX);
+    machines(&Timelines::of(&before.trial.history), look, &mut out);
+    let picture = picture(report, usize::MAX);
     for (index, table) in picture.tables.iter().enumerate() {
         let rows = picture.after(last.id, index);
         if rows.iter().any(|row| !row.note.is_empty() || !row.cells.is_empty()) {
@@ -77,11 +77,10 @@ pub fn moment(trial: &Trial, moment: Moment, look: &Look) -> Result<String, Stri
     Ok(look.finish(out))
 }
 
-/// Writes the state of each machine.
-fn machines(events: &[Event], look: &Look, out: &mut String) {
-    let mut cluster = Cluster::default();
-    events.iter().for_each(|event| cluster.hear(event));
-    let machines = cluster.machines.iter().filter(|(node, _)| ***node != *"trial");
+/// Writes the latest state of each machine.
+fn machines(timelines: &Timelines, look: &Look, out: &mut String) {
+    let machines = timelines.machines.iter().filter(|(node, _)| ***node != *"trial");
+    let machines = machines.filter_map(|(node, states)| Some((node, words::state(*states.now()?))));
     let machines: Vec<String> = machines.map(|(node, state)| format!("{node} {state}")).collect();
     for line in wrap(&machines.join(", "), look.width.saturating_sub(4)) {
         out.push_str(&format!("    {line}\n"));

@@ -7,12 +7,12 @@ use retrial_plan::Tolerance;
 
 use super::look::{Tone, wrap};
 use super::repeat::unrepeatable;
-use super::{Look, Origin, as_expected, engine, ledgers, story, verdicts, words};
+use super::{Look, Origin, Report, as_expected, engine, ledgers, story, verdicts, words};
 
 /// Returns the page of one trial without the closing line. `variants` is the number of further variants; `about` is the
 /// summary of the scenario or of the variant.
-pub fn trial_page(trial: &Trial, variants: usize, about: Option<&str>, look: &Look) -> String {
-    let mut out = look.finish(head(trial, variants, look));
+pub fn trial_page(report: &Report, variants: usize, about: Option<&str>, look: &Look) -> String {
+    let mut out = look.finish(head(&report.trial, variants, look));
     if let Some(about) = about {
         out.push('\n');
         for line in wrap(about, look.width.saturating_sub(8).min(88)) {
@@ -20,10 +20,10 @@ pub fn trial_page(trial: &Trial, variants: usize, about: Option<&str>, look: &Lo
         }
     }
     out.push('\n');
-    out.push_str(&story(trial, look));
+    out.push_str(&story(report, look));
     out.push('\n');
-    out.push_str(&ledgers(trial, look));
-    out.push_str(&verdicts(trial, look));
+    out.push_str(&ledgers(report, look));
+    out.push_str(&verdicts::verdicts(report, look));
     out
 }
 

@@ -1,13 +1,15 @@
-//! Gathers the seeds of failed trials by the reason: what broke, and its cause.
+//! Gathers the seeds of a sweep by their result: what broke and its cause, what is unknown and why, what holds.
 
+use indexmap::IndexMap;
 use retrial_checker::{Judgement, Trial, TrialEnd, Verdict, Violation};
 use retrial_types::{SortedMap, SortedSet};
 
-use super::{verdicts, words};
+use super::survey::{Entry, Report, names};
+use super::{advice::advice, verdicts, words};
 
 /// How bad a reason is. The worst comes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-enum Gravity {
+pub(super) enum Gravity {
     /// Simulated code panicked, or an invariant broke.
     Bug,
     NoProgress,
@@ -15,6 +17,9 @@ enum Gravity {
     Violated,
     /// Something else is not as expected, or a step never fired.
     Unexpected,
+    /// A guarantee could not be judged.
+    Unknown,
+    Holds,
 }
 
 /// The trials that share a reason.
@@ -24,6 +29,8 @@ pub(super) struct Seen {
     pub reason: String,
     /// The result of the smallest seed, if the reason does not say all.
     pub first: String,
+    /// For a violation: what to change.
+    pub advice: Option<String>,
     seeds: SortedSet<u64>,
 }
 
@@ -56,44 +63,91 @@ impl Reasons {
         let (what, of) = words::subject(&trial.plan.expectations[judgement.expectation]);
         let outcome = verdicts::outcome(trial, judgement);
         if let Some(Verdict::Violated { violations }) = &judgement.verdict {
-            self.add_violations(&format!("{what} {of}"), violations, trial.seed, &outcome);
+            self.add_violations(&format!("{what} {of}"), violations, trial, &outcome);
         } else if trial.end == TrialEnd::Finished {
             // Otherwise it follows from the early end.
             self.see(Gravity::Unexpected, format!("{what} {of}"), trial.seed, outcome);
         }
     }
 
+    /// Adds the verdicts of a trial. The violations that fail it are left to [`Reasons::add`].
+    pub(crate) fn add_verdicts(&mut self, report: &Report) {
+        let trial = &report.trial;
+        let mut unknown: IndexMap<&str, Vec<&Entry>> = IndexMap::new();
+        for entry in report.entries.iter().filter(|entry| entry.is_prominent()) {
+            let what = format!("{} {}", entry.guarantee, entry.of);
+            let judgement = entry.judgement(trial);
+            let mark = if judgement.is_some_and(|it| it.met) { " [expected]" } else { "" };
+            match &entry.verdict {
+                Verdict::Unknown { .. } => unknown.entry(&entry.actual).or_default().push(entry),
+                Verdict::Holds { .. } => {
+                    let name = format!("{what} holds{mark}");
+                    self.keep(
+                        (Gravity::Holds, name.clone()),
+                        trial.seed,
+                        name,
+                        entry.actual.clone(),
+                    );
+                }
+                Verdict::Violated { .. }
+                    if verdicts::unmet(trial).any(|it| Some(it) == judgement) => {}
+                Verdict::Violated { violations } => {
+                    self.add_violations(&format!("{what}{mark}"), violations, trial, &entry.actual);
+                }
+            }
+        }
+        for (reason, entries) in unknown {
+            let name = format!("unknown: {}", names(entries));
+            // Quoted lines differ from seed to seed.
+            let unquoted: String = reason.split('`').step_by(2).collect();
+            let key = (Gravity::Unknown, format!("{name} {}", without_digits(&unquoted)));
+            self.keep(key, trial.seed, name, reason.to_owned());
+        }
+    }
+
     /// Adds the violations of a guarantee, by cause.
-    pub(crate) fn add_violations(
-        &mut self,
-        what: &str,
-        violations: &[Violation],
-        seed: u64,
-        says: &str,
-    ) {
-        let causes: SortedSet<String> =
-            violations.iter().map(|violation| violation.cause.to_string()).collect();
-        for cause in &causes {
-            self.see(Gravity::Violated, format!("{what} ({cause})"), seed, says.to_owned());
+    fn add_violations(&mut self, what: &str, violations: &[Violation], trial: &Trial, says: &str) {
+        for (cause, same) in verdicts::by_cause(violations) {
+            let name = format!("{what} ({cause})");
+            let seen =
+                self.keep((Gravity::Violated, name.clone()), trial.seed, name, says.to_owned());
+            if seen.seed() == trial.seed {
+                seen.advice = Some(advice(trial, same[0]));
+            }
         }
     }
 
     fn see(&mut self, gravity: Gravity, reason: String, seed: u64, first: String) {
-        let key = (gravity, reason.replace(|letter: char| letter.is_ascii_digit(), ""));
+        self.keep((gravity, without_digits(&reason)), seed, reason, first);
+    }
+
+    /// Adds the seed under this key, and keeps the texts of the smallest seed.
+    fn keep(
+        &mut self,
+        key: (Gravity, String),
+        seed: u64,
+        reason: String,
+        first: String,
+    ) -> &mut Seen {
         let seen = self.0.entry(key).or_default();
         if seen.seeds.first().is_none_or(|first| seed < *first) {
             seen.reason = reason;
             seen.first = first;
         }
         seen.seeds.insert(seed);
+        seen
     }
 
     /// Returns the reasons: the worst first, and of equal ones the most frequent.
-    pub(crate) fn worst_first(&self) -> Vec<&Seen> {
+    pub(crate) fn worst_first(&self) -> Vec<(Gravity, &Seen)> {
         let mut all: Vec<_> = self.0.iter().collect();
         all.sort_by_key(|((gravity, _), seen)| (*gravity, std::cmp::Reverse(seen.seeds.len())));
-        all.into_iter().map(|(_, seen)| seen).collect()
+        all.into_iter().map(|((gravity, _), seen)| (*gravity, seen)).collect()
     }
+}
+
+fn without_digits(text: &str) -> String {
+    text.replace(|letter: char| letter.is_ascii_digit(), "")
 }
 
 impl Seen {

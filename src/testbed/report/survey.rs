@@ -1,77 +1,163 @@
-//! The verdicts of a scenario that expects nothing: those that its author wants to know.
+//! Selects and orders the verdicts of a trial. The terminal, the JSON lines and the page all show this one list.
 
-use retrial_checker::{Finding, Trial, Verdict};
-use retrial_plan::{EffectKind, Guarantee, Plan, RecordAt};
+use indexmap::IndexMap;
+use retrial_checker::{Finding, Judgement, Trial, Verdict, Violation};
+use retrial_plan::{Expectation, Guarantee, Plan, RecordAt};
+use retrial_types::SortedSet;
 
-/// Returns the verdict of each guarantee that is about something in the file.
-///
-/// Kafka's own promises about a thing that the scenario does not have, such as a second member, hold without saying.
-pub(super) fn survey(trial: &Trial) -> Vec<Finding> {
-    let findings = retrial_checker::survey(&trial.plan, &trial.history);
-    let mut shown = Vec::new();
-    for finding in &findings {
-        if is_unpromised(finding.guarantee) || repeats(finding, &findings) {
-            continue;
-        }
-        let is_violated = matches!(finding.verdict, Verdict::Violated { .. });
-        if is_violated || is_in_file(&trial.plan, finding) {
-            shown.push(finding.clone());
+/// The guarantees that most readers came for, in the order of reports: losses, then duplicates.
+const DELIVERY: [Guarantee; 8] = [
+    Guarantee::ProcessedExactlyOnce,
+    Guarantee::EffectExactlyOnce,
+    Guarantee::ProcessedAtLeastOnce,
+    Guarantee::EffectAtLeastOnce,
+    Guarantee::AckedRecordsSurvive,
+    Guarantee::ProcessedAtMostOnce,
+    Guarantee::EffectAtMostOnce,
+    Guarantee::NoDuplicateAppend,
+];
+
+/// A trial with the verdicts that reports show.
+#[derive(Clone, Debug)]
+pub struct Report {
+    /// The trial that was judged.
+    pub trial: Trial,
+    /// Violations first, then unknowns, then the delivery guarantees that hold, then the rest.
+    pub(crate) entries: Vec<Entry>,
+}
+
+/// The verdict of one guarantee on one group, topic or producer.
+#[derive(Clone, Debug)]
+pub(crate) struct Entry {
+    pub guarantee: Guarantee,
+    pub of: String,
+    pub verdict: Verdict,
+    /// The verdict in one line, with its basis or its reason.
+    pub actual: String,
+    /// The index in the trial's judgements, if the scenario has an expectation for it.
+    expectation: Option<usize>,
+}
+
+impl Report {
+    /// Judges every guarantee. This takes a good part of the time of a trial, so hunts and campaigns do without.
+    pub fn new(trial: Trial) -> Self {
+        let findings = retrial_checker::survey(&trial.plan, &trial.history);
+        Report { entries: entries(&trial, &findings), trial }
+    }
+
+    /// Returns each violation with the verdict that it belongs to.
+    pub(crate) fn violations(&self) -> impl Iterator<Item = (&Entry, &Violation)> {
+        self.entries.iter().flat_map(|entry| entry.violations().iter().map(move |it| (entry, it)))
+    }
+}
+
+impl Entry {
+    /// Returns the result of the scenario's expectation for this verdict, if it has one.
+    pub(crate) fn judgement<'t>(&self, trial: &'t Trial) -> Option<&'t Judgement> {
+        trial.judgements.get(self.expectation?)
+    }
+
+    pub(crate) fn violations(&self) -> &[Violation] {
+        violations(&self.verdict)
+    }
+
+    pub(crate) fn holds(&self) -> bool {
+        matches!(self.verdict, Verdict::Holds { .. })
+    }
+
+    pub(crate) fn is_unknown(&self) -> bool {
+        matches!(self.verdict, Verdict::Unknown { .. })
+    }
+
+    /// True if the verdict gets a line of its own. The others all hold, and are listed by name.
+    pub(crate) fn is_prominent(&self) -> bool {
+        !self.holds() || self.expectation.is_some() || DELIVERY.contains(&self.guarantee)
+    }
+}
+
+/// Returns the verdicts that the scenario expects, and those of the findings that say something more.
+pub(super) fn entries(trial: &Trial, findings: &[Finding]) -> Vec<Entry> {
+    let mut entries = Vec::new();
+    for (index, judgement) in trial.judgements.iter().enumerate() {
+        if let Expectation::Guarantee { guarantee, of, .. } =
+            &trial.plan.expectations[judgement.expectation]
+            && let Some(verdict) = &judgement.verdict
+        {
+            entries.push(Entry {
+                guarantee: *guarantee,
+                of: of.clone(),
+                verdict: verdict.clone(),
+                actual: judgement.actual.clone(),
+                expectation: Some(index),
+            });
         }
     }
-    shown
+    for finding in findings.iter().filter(|it| is_informative(&trial.plan, it, findings)) {
+        if !entries.iter().any(|it| it.guarantee == finding.guarantee && it.of == finding.of) {
+            entries.push(Entry {
+                guarantee: finding.guarantee,
+                of: finding.of.clone(),
+                verdict: finding.verdict.clone(),
+                actual: finding.actual.clone(),
+                expectation: None,
+            });
+        }
+    }
+    entries.sort_by_cached_key(|entry| {
+        let delivery = DELIVERY.iter().position(|it| *it == entry.guarantee);
+        let importance = (delivery.unwrap_or(DELIVERY.len()), entry.guarantee);
+        (entry.holds(), entry.is_unknown(), importance, entry.of.clone())
+    });
+    entries
 }
 
-/// True for what Kafka does not promise: its breach is no fault, and a scenario may expect it.
-fn is_unpromised(guarantee: Guarantee) -> bool {
-    matches!(
-        guarantee,
-        Guarantee::TopicOrder
-            | Guarantee::NoWriteCycle
-            | Guarantee::OnlyMovedPartitionsStop
-            | Guarantee::ProcessedInOrder
-    )
-}
-
-/// True if the scenario has what the guarantee is about.
-fn is_in_file(plan: &Plan, finding: &Finding) -> bool {
-    let group = plan.groups.get(&finding.of);
+/// False for what Kafka does not promise, for a repetition, and for what holds only because the scenario lacks its
+/// subject, such as a second member.
+fn is_informative(plan: &Plan, finding: &Finding, all: &[Finding]) -> bool {
+    use Guarantee::*;
+    let holds = matches!(finding.verdict, Verdict::Holds { .. });
     match finding.guarantee {
-        Guarantee::OneOwner | Guarantee::LosersCannotCommit => {
-            group.is_some_and(|group| group.members.len() > 1)
+        TopicOrder | NoWriteCycle | OnlyMovedPartitionsStop | ProcessedInOrder => false,
+        EffectAtMostOnce => !repeats(finding, ProcessedAtMostOnce, all),
+        EffectAtLeastOnce => !repeats(finding, ProcessedAtLeastOnce, all),
+        OneOwner | LosersCannotCommit if holds => {
+            plan.groups.get(&finding.of).is_some_and(|group| group.members.len() > 1)
         }
-        Guarantee::QuorumAgrees => plan.cluster.controllers.ids().count() > 1,
-        Guarantee::ProtocolKept => false,
-        Guarantee::ClusterHeals => plan.cluster.brokers > 1,
-        Guarantee::EffectAtMostOnce | Guarantee::EffectAtLeastOnce => {
-            group.is_some_and(|group| group.app.effect != EffectKind::Append)
-        }
+        QuorumAgrees if holds => plan.cluster.controllers.ids().count() > 1,
+        ClusterHeals if holds => plan.cluster.brokers > 1,
+        ProtocolKept => !holds,
         _ => true,
     }
 }
 
-/// True if an effect has the same verdict as the processing of its record, or if the same is unknown for the same reason as
-/// something before it.
-fn repeats(finding: &Finding, all: &[Finding]) -> bool {
-    if matches!(finding.verdict, Verdict::Unknown { .. }) {
-        let mut same =
-            all.iter().filter(|one| one.of == finding.of && one.verdict == finding.verdict);
-        return same.next().is_some_and(|first| first.guarantee != finding.guarantee);
-    }
-    let processed = match finding.guarantee {
-        Guarantee::EffectAtMostOnce => Guarantee::ProcessedAtMostOnce,
-        Guarantee::EffectAtLeastOnce => Guarantee::ProcessedAtLeastOnce,
-        _ => return false,
-    };
-    let other = all.iter().find(|one| one.guarantee == processed && one.of == finding.of);
-    other.is_some_and(|other| records(&other.verdict) == records(&finding.verdict))
+/// True if a verdict on effects says the same as the one on the processing of their records.
+fn repeats(effect: &Finding, processing: Guarantee, all: &[Finding]) -> bool {
+    let other = all.iter().find(|it| it.guarantee == processing && it.of == effect.of);
+    other.is_some_and(|other| match (&effect.verdict, &other.verdict) {
+        (Verdict::Violated { .. }, Verdict::Violated { .. }) => {
+            records(&effect.verdict) == records(&other.verdict)
+        }
+        _ => effect.actual == other.actual,
+    })
 }
 
-/// Returns the records of a violated guarantee.
-fn records(verdict: &Verdict) -> Option<Vec<&RecordAt>> {
+fn violations(verdict: &Verdict) -> &[Violation] {
     match verdict {
-        Verdict::Violated { violations } => {
-            Some(violations.iter().flat_map(|violation| &violation.records).collect())
-        }
-        _ => None,
+        Verdict::Violated { violations } => violations,
+        _ => &[],
     }
+}
+
+fn records(verdict: &Verdict) -> SortedSet<&RecordAt> {
+    violations(verdict).iter().flat_map(|violation| &violation.records).collect()
+}
+
+/// Returns `no-skip, lag-drains (billing); key-order (orders)`.
+pub(super) fn names<'e>(entries: impl IntoIterator<Item = &'e Entry>) -> String {
+    let mut subjects: IndexMap<&str, Vec<String>> = IndexMap::new();
+    for entry in entries {
+        subjects.entry(&entry.of).or_default().push(entry.guarantee.to_string());
+    }
+    let lists = subjects.iter().map(|(of, names)| format!("{} ({of})", names.join(", ")));
+    lists.collect::<Vec<_>>().join("; ")
 }

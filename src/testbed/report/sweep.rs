@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use super::look::{Tone, wrap};
-use super::{Look, Origin, Tally, reasons::Seen, words};
+use super::reasons::{Gravity, Seen};
+use super::{Look, Origin, Tally, words};
 
-/// Returns `PASS [ 200/200   0.4s] 12-commit-before-processing  commit-after`.
+/// Returns `PASS [ 200/200   0.4s] 12-commit-before-processing  commit-after`, and below it the guarantees that
+/// were violated or unknown on any seed.
 pub fn sweep_line(tally: &Tally, look: &Look) -> String {
     let word = match tally.passed() {
         true if tally.expects_nothing() => Tone::Dim.paint("DONE"),
@@ -19,14 +21,25 @@ pub fn sweep_line(tally: &Tally, look: &Look) -> String {
         let sign = if enough { Tone::Good.paint("✓") } else { Tone::Bad.paint("✗") };
         point(&sign, &rate, look, &mut out);
     }
+    let mut findings = tally.findings();
+    findings.retain(|(gravity, _)| *gravity != Gravity::Holds);
     if tally.expects_nothing() {
-        let findings = tally.findings();
-        point(" ", "It expects nothing. Violated guarantees:", look, &mut out);
-        if findings.is_empty() {
-            point(" ", "none", look, &mut out);
-        }
-        list(&findings, look, &mut out);
+        let result = if findings.is_empty() { "No guarantee was violated or unknown." } else { "" };
+        point(" ", &format!("It expects nothing. {result}"), look, &mut out);
     }
+    // The expectations alone decide whether a seed passes.
+    let sign =
+        if tally.expects_nothing() { Tone::Bad.paint("✗") } else { Tone::Doubt.paint("!") };
+    list(&findings, &sign, look, &mut out);
+    look.finish(out)
+}
+
+/// Returns the delivery guarantees and the expected ones that held, each with its seeds and its basis.
+pub fn sweep_holds(tally: &Tally, look: &Look) -> String {
+    let mut findings = tally.findings();
+    findings.retain(|(gravity, _)| *gravity == Gravity::Holds);
+    let mut out = String::new();
+    list(&findings, "", look, &mut out);
     look.finish(out)
 }
 
@@ -38,19 +51,23 @@ fn point(sign: &str, text: &str, look: &Look, out: &mut String) {
     }
 }
 
-/// Writes reasons, each with all of its seeds and the result of the first one.
-fn list(reasons: &[&Seen], look: &Look, out: &mut String) {
-    for seen in reasons {
-        let head = format!("{}: {}", seen.reason, seen.list());
-        let lines = wrap(&head, look.width.saturating_sub(15));
-        let text = lines.join(&format!("\n{:15}", ""));
-        out.push_str(&format!("             {} {text}\n", Tone::Bad.paint("✗")));
-        if seen.first.is_empty() {
-            continue;
-        }
-        let first = format!("seed {}: {}", seen.seed(), seen.first);
-        for line in wrap(&first, look.width.saturating_sub(19)) {
-            out.push_str(&format!("{:19}{line}\n", ""));
+/// Writes reasons, each with all of its seeds and the result of the first one. `bad` is the sign of a failure.
+fn list(reasons: &[(Gravity, &Seen)], bad: &str, look: &Look, out: &mut String) {
+    for (index, (gravity, seen)) in reasons.iter().enumerate() {
+        let sign = match gravity {
+            Gravity::Holds => Tone::Good.paint("✓"),
+            Gravity::Unknown => Tone::Doubt.paint("?"),
+            _ => bad.to_owned(),
+        };
+        point(&sign, &format!("{}: {}", seen.reason, seen.list()), look, out);
+        let first =
+            (!seen.first.is_empty()).then(|| format!("seed {}: {}", seen.seed(), seen.first));
+        let is_new = reasons[..index].iter().all(|(_, earlier)| earlier.advice != seen.advice);
+        let advice = seen.advice.as_ref().filter(|_| is_new).map(|advice| format!("→ {advice}"));
+        for text in first.into_iter().chain(advice) {
+            for line in wrap(&text, look.width.saturating_sub(19)) {
+                out.push_str(&format!("{:19}{line}\n", ""));
+            }
         }
     }
 }
@@ -76,9 +93,13 @@ pub fn sweep_summary<'a>(
         0 => String::new(),
         count => format!(", {count} without expectations"),
     };
+    let unknown = match tallies.clone().map(|(tally, _)| tally.unknown).sum() {
+        0 => String::new(),
+        count => format!("; {}", words::count(count, "unknown verdict")),
+    };
     let speed = runs as f64 / wall.as_secs_f64().max(0.001);
     let mut out = format!(
-        "     Summary {} in {:.1}s ({speed:.0}/s): {passed} passed, {failed} failed{unjudged}\n",
+        "     Summary {} in {:.1}s ({speed:.0}/s): {passed} passed, {failed} failed{unjudged}{unknown}\n",
         words::count(runs, "run"),
         wall.as_secs_f64(),
     );
@@ -97,13 +118,13 @@ fn title(tally: &Tally) -> String {
 
 fn failed_tally(tally: &Tally, origin: &Origin, look: &Look, out: &mut String) {
     let reasons = tally.reasons();
-    let mut seeds: Vec<u64> = reasons.first().map(|seen| seen.seed()).into_iter().collect();
+    let mut seeds: Vec<u64> = reasons.first().map(|(_, seen)| seen.seed()).into_iter().collect();
     let count = match tally.failed {
         0 => String::new(),
         failed => format!(": {failed} of {} seeds", tally.runs),
     };
     out.push_str(&format!("        {} {}{count}\n", Tone::Bad.paint("FAIL"), title(tally)));
-    list(&reasons, look, out);
+    list(&reasons, &Tone::Bad.paint("✗"), look, out);
     for (rate, unmet, _) in tally.rates().into_iter().filter(|(_, _, enough)| !enough) {
         out.push_str(&format!("             ✗ {rate}\n"));
         if !unmet.is_empty() {

@@ -4,13 +4,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use retrial_checker::{Trial, TrialEnd, Verdict};
+use retrial_checker::{Trial, TrialEnd};
 use retrial_plan::{Plan, Tolerance};
 use retrial_types::SortedMap;
 
-use super::reasons::{Reasons, Seen};
+use super::reasons::{Gravity, Reasons, Seen};
 use super::verdicts::{as_expected, tolerance, unmet};
-use super::{survey::survey, verdicts, words};
+use super::{Report, verdicts, words};
 
 /// A trial that failed, and the reasons.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -54,8 +54,10 @@ pub struct Tally {
     counts: SortedMap<usize, Count>,
     /// Why seeds failed.
     reasons: Reasons,
-    /// Violated guarantees, if the scenario expects nothing.
+    /// The verdicts of the reports that were added.
     found: Reasons,
+    /// Number of unknown verdicts among these.
+    pub(super) unknown: usize,
     pub difference: Option<Difference>,
     pub virtual_time: Duration,
     /// Real time from the first to the last of its runs; set by the caller.
@@ -76,6 +78,7 @@ impl Tally {
             counts: (0..plan.expectations.len()).map(|index| (index, Count::default())).collect(),
             reasons: Reasons::default(),
             found: Reasons::default(),
+            unknown: 0,
             difference: None,
             virtual_time: Duration::ZERO,
             wall: Duration::ZERO,
@@ -83,7 +86,7 @@ impl Tally {
         }
     }
 
-    /// Counts a trial. The order of trials does not matter.
+    /// Counts a trial by its expectations. The order of trials does not matter.
     pub fn add(&mut self, trial: &Trial) {
         self.runs += 1;
         self.virtual_time += trial.virtual_time;
@@ -100,9 +103,6 @@ impl Tally {
                 count.unmet = Some((trial.seed, verdicts::outcome(trial, judgement)));
             }
         }
-        if self.expects_nothing() {
-            self.survey(trial);
-        }
         if as_expected(trial) {
             return;
         }
@@ -118,22 +118,20 @@ impl Tally {
         self.plan.expectations.is_empty()
     }
 
-    fn survey(&mut self, trial: &Trial) {
-        for finding in survey(trial) {
-            if let Verdict::Violated { violations } = &finding.verdict {
-                let what = format!("{} {}", finding.guarantee, finding.of);
-                self.found.add_violations(&what, violations, trial.seed, &finding.actual);
-            }
-        }
+    /// Counts a trial like [`Tally::add`], and keeps all of its verdicts for the lines of a sweep.
+    pub fn add_report(&mut self, report: &Report) {
+        self.add(&report.trial);
+        self.found.add_verdicts(report);
+        self.unknown += report.entries.iter().filter(|entry| entry.is_unknown()).count();
     }
 
     /// Returns the reasons why seeds failed, the worst first, each with its seeds.
-    pub(super) fn reasons(&self) -> Vec<&Seen> {
+    pub(super) fn reasons(&self) -> Vec<(Gravity, &Seen)> {
         self.reasons.worst_first()
     }
 
-    /// Returns the violated guarantees of a scenario that expects nothing, each with its seeds.
-    pub(super) fn findings(&self) -> Vec<&Seen> {
+    /// Returns the verdicts, each with its seeds: violations, unknowns, and those that hold.
+    pub(super) fn findings(&self) -> Vec<(Gravity, &Seen)> {
         self.found.worst_first()
     }
 

@@ -1,15 +1,14 @@
-//! Reports expectations, met or not, and each violation with its cause and its evidence.
+//! Reports verdicts and expectations in the terminal, and each violation with its cause, evidence and remedy.
 
 use indexmap::IndexMap;
-use retrial_checker::{Broken, Evidence, Finding, Judgement, Trial, TrialEnd, Verdict, Violation};
+use retrial_checker::{Broken, Evidence, Judgement, Trial, TrialEnd, Verdict, Violation};
 use retrial_history::History;
 use retrial_plan::{Cause, Expectation, ExpectedVerdict, Tolerance};
 
 use super::look::{Tone, pad, width_of, wrap};
-use super::{Look, survey::survey, words};
+use super::survey::{Entry, Report, entries, names};
+use super::{Look, advice::advice, finding, words};
 
-/// Number of violations per cause that are shown in full; the others are counted.
-const TOLD: usize = 1;
 /// Largest number of links shown of one chain.
 const LINKS: usize = 12;
 
@@ -29,96 +28,177 @@ pub(super) fn tolerance(expectation: &Expectation) -> Tolerance {
     *over
 }
 
-/// Returns the verdicts of a trial with all their evidence; the text ends in a line end.
-pub fn verdicts(trial: &Trial, look: &Look) -> String {
-    let mut out = String::new();
-    if trial.plan.expectations.is_empty() {
-        surveyed(trial, look, &mut out);
+/// Returns the finding and the verdicts of a trial with their evidence; the text ends in a line end.
+pub(super) fn verdicts(report: &Report, look: &Look) -> String {
+    let finding = Tone::Strong.paint(&below(&finding(report).join(" "), 4, look));
+    format!("    {finding}\n\n{}", list(&report.trial, &report.entries, look))
+}
+
+/// Returns only the verdicts that the scenario expects, without judging the other guarantees.
+pub fn expectations(trial: &Trial, look: &Look) -> String {
+    list(trial, &entries(trial, &[]), look)
+}
+
+fn list(trial: &Trial, entries: &[Entry], look: &Look) -> String {
+    let (prominent, rest): (Vec<&Entry>, Vec<&Entry>) =
+        entries.iter().partition(|entry| entry.is_prominent());
+    let subjects = prominent.iter().map(|entry| (entry.guarantee.to_string(), entry.of.clone()));
+    let subjects = subjects.chain(trial.plan.expectations.iter().map(words::subject));
+    let widths = subjects.fold((0, 0), |(what, of), subject| {
+        (what.max(width_of(&subject.0)), of.max(width_of(&subject.1)))
+    });
+    let mut list = List { trial, look, widths, explained: Vec::new(), out: String::new() };
+    for (index, entry) in prominent.iter().enumerate() {
+        if let Some(judgement) = entry.judgement(trial) {
+            list.expected(judgement);
+            continue;
+        }
+        // Unknowns with the same reason share its text.
+        if !prominent[..index].iter().any(|it| shares_reason(trial, entry, it)) {
+            list.surveyed(entry, &prominent);
+            let same = prominent[index + 1..].iter().filter(|it| shares_reason(trial, entry, it));
+            let same = names(same.copied());
+            if !same.is_empty() {
+                list.point(
+                    &Tone::Doubt.paint("?"),
+                    &format!("unknown for the same reason: {same}"),
+                );
+            }
+        }
     }
-    let widths = widths(trial);
-    for judgement in &trial.judgements {
-        let expectation = &trial.plan.expectations[judgement.expectation];
-        out.push_str(&headline(trial, judgement, widths, look));
+    trial.judgements.iter().filter(|it| it.verdict.is_none()).for_each(|fact| list.expected(fact));
+    if !rest.is_empty() {
+        list.point(&Tone::Good.paint("✓"), &format!("also holds: {}", names(rest)));
+    }
+    for reason in other_failures(trial) {
+        list.point(&Tone::Bad.paint("✗"), &reason);
+    }
+    if let TrialEnd::Broken(broken) = &trial.end {
+        chain(&broken.why, &trial.history, look, &mut list.out);
+    }
+    look.finish(list.out)
+}
+
+/// True if both verdicts are unknown for one reason, and the other has no expectation.
+fn shares_reason(trial: &Trial, entry: &Entry, other: &Entry) -> bool {
+    entry.is_unknown() && other.actual == entry.actual && other.judgement(trial).is_none()
+}
+
+/// The list of verdicts while it is written.
+struct List<'a> {
+    trial: &'a Trial,
+    look: &'a Look,
+    /// The widths of the columns for the guarantee and its subject.
+    widths: (usize, usize),
+    /// The causes whose evidence and remedy were shown.
+    explained: Vec<Cause>,
+    out: String,
+}
+
+impl List<'_> {
+    /// Writes a verdict or a fact that the scenario has an expectation for.
+    fn expected(&mut self, judgement: &Judgement) {
+        let expectation = &self.trial.plan.expectations[judgement.expectation];
+        let mut text = outcome(self.trial, judgement);
+        if judgement.met && matches!(judgement.verdict, Some(Verdict::Holds { .. })) {
+            text.push_str(" [expected]");
+        }
+        self.headline(&sign(judgement, expectation), &words::subject(expectation), &text);
         if let Some(Verdict::Violated { violations }) = &judgement.verdict {
-            evidence(violations, judgement.met, &trial.history, look, &mut out);
+            for (cause, same) in by_cause(violations) {
+                self.evidence(cause, &same, judgement.met);
+            }
         }
         if let Some(say) = say(expectation).filter(|_| judgement.met) {
-            for line in wrap(say, look.width.saturating_sub(8).min(88)) {
-                out.push_str(&format!("        {line}\n"));
-            }
+            self.out.push_str(&format!("        {}\n", below(say, 8, self.look)));
         }
     }
-    troubles(trial, look, &mut out);
-    look.finish(out)
-}
 
-/// Writes the verdicts of a scenario without expectations: the broken guarantees with their evidence, and the others by
-/// what they are about.
-fn surveyed(trial: &Trial, look: &Look, out: &mut String) {
-    out.push_str("    This scenario expects nothing. What its guarantees say:\n\n");
-    let (holding, others): (Vec<Finding>, Vec<Finding>) = survey(trial)
-        .into_iter()
-        .partition(|finding| matches!(finding.verdict, Verdict::Holds { .. }));
-    let names = others.iter().map(|finding| finding.guarantee.to_string());
-    let width = names.map(|name| width_of(&name)).max().unwrap_or(0);
-    let of_width = others.iter().map(|finding| width_of(&finding.of)).max().unwrap_or(0);
-    for finding in &others {
-        let sign = match finding.verdict {
-            Verdict::Violated { .. } => Tone::Bad.paint("✗"),
-            _ => Tone::Doubt.paint("?"),
+    /// Writes a verdict without an expectation. It leaves out the evidence of a cause that another one explains.
+    fn surveyed(&mut self, entry: &Entry, all: &[&Entry]) {
+        let mut text = without_end(self.trial, &entry.actual);
+        let sign = match entry.verdict {
+            Verdict::Holds { .. } => Tone::Good.paint("✓"),
+            Verdict::Unknown { .. } => Tone::Doubt.paint("?"),
+            Verdict::Violated { .. } if self.trial.judgements.is_empty() => Tone::Bad.paint("✗"),
+            // The expectations alone decide whether the run passes.
+            Verdict::Violated { .. } => {
+                text.push_str(" [no expectation]");
+                Tone::Doubt.paint("!")
+            }
         };
-        let name = finding.guarantee.to_string();
-        let head = format!("{}  {}", pad(&name, width), pad(&finding.of, of_width));
-        let indent = 6 + width_of(&head) + 2;
-        let lines = wrap(&finding.actual, look.width.saturating_sub(indent).clamp(30, 88));
-        let text = lines.join(&format!("\n{:indent$}", ""));
-        out.push_str(&format!("    {sign} {head}  {text}\n"));
-        if let Verdict::Violated { violations } = &finding.verdict {
-            evidence(violations, true, &trial.history, look, out);
-        }
-    }
-    let mut held: IndexMap<&str, Vec<String>> = IndexMap::new();
-    for finding in &holding {
-        held.entry(&finding.of).or_default().push(finding.guarantee.to_string());
-    }
-    for (of, names) in held {
-        let text = below(&format!("{of} holds {}", names.join(", ")), 6, look);
-        out.push_str(&format!("    {} {text}\n", Tone::Good.paint("✓")));
-    }
-}
-
-/// Returns a variant in a few lines: its name filled to `width` columns, a sign per expectation, the broken guarantees,
-/// and the file's text. A variant that failed also shows all evidence.
-pub fn variant_line(trial: &Trial, say: Option<&str>, width: usize, look: &Look) -> String {
-    let id = trial.variant.as_deref().unwrap_or("base");
-    let mut signs = Vec::new();
-    let mut broken = Vec::new();
-    for judgement in &trial.judgements {
-        let expectation = &trial.plan.expectations[judgement.expectation];
-        signs.push(sign(judgement, expectation));
-        if let Some(Verdict::Violated { .. }) = judgement.verdict {
-            broken.push(format!("{} {}", words::subject(expectation).0, judgement.actual));
-        }
-    }
-    let mut out =
-        format!("    variant {}  {}", Tone::Strong.paint(&pad(id, width)), signs.join(" "));
-    // Without expectations every guarantee is judged.
-    if trial.plan.expectations.is_empty() {
-        for Finding { guarantee, of, verdict, actual } in survey(trial) {
-            if let Verdict::Violated { .. } = verdict {
-                broken.push(format!("{guarantee} {of} {actual}"));
+        self.headline(&sign, &(entry.guarantee.to_string(), entry.of.clone()), &text);
+        for (cause, same) in by_cause(entry.violations()) {
+            let expected = all.iter().filter(|it| it.judgement(self.trial).is_some());
+            let is_expected = expected.flat_map(|it| it.violations()).any(|it| it.cause == cause);
+            if !is_expected && !self.explained.contains(&cause) {
+                self.evidence(cause, &same, true);
             }
         }
     }
+
+    fn point(&mut self, sign: &str, text: &str) {
+        self.out.push_str(&format!("    {sign} {}\n", below(text, 6, self.look)));
+    }
+
+    /// Writes `✓ processed-at-least-once  billing  violated, as expected: orders-0@2`.
+    fn headline(&mut self, sign: &str, (what, of): &(String, String), text: &str) {
+        let head = format!("{}  {}", pad(what, self.widths.0), pad(of, self.widths.1));
+        // The result follows the subject if there is room to read it, or else stands below.
+        let indent = 6 + width_of(&head) + 2;
+        if indent + 30 <= self.look.width {
+            self.out.push_str(&format!("    {sign} {head}  {}\n", below(text, indent, self.look)));
+        } else {
+            self.point(sign, &format!("{what} {of}"));
+            self.out.push_str(&format!("        {}\n", below(text, 8, self.look)));
+        }
+    }
+
+    /// Writes the first of the violations that have this cause, and then what to change.
+    fn evidence(&mut self, cause: Cause, same: &[&Violation], met: bool) {
+        let List { trial, look, out, .. } = self;
+        let because = below(&format!("because {cause}"), 8, look).replacen(' ', "  ", 1);
+        let because = if met { because } else { Tone::Doubt.paint(&because) };
+        out.push_str(&format!("        {because}\n"));
+        let violation = same[0];
+        if !met || violation.why.is_empty() {
+            let what = format!("{}: {}", violation.anomaly, violation.what);
+            out.push_str(&format!("         {}\n", below(&what, 9, look)));
+        }
+        chain(&violation.why, &trial.history, look, out);
+        if same.len() > 1 {
+            out.push_str(&format!(
+                "         and {} more like it\n",
+                words::thousands(same.len() - 1)
+            ));
+        }
+        if !self.explained.contains(&cause) {
+            self.explained.push(cause);
+            let advice = below(&advice(trial, violation), 10, look);
+            out.push_str(&format!("        {} {advice}\n", Tone::Accent.paint("→")));
+        }
+    }
+}
+
+/// Returns a variant in a few lines: its name filled to `width` columns, a sign per expectation, the violated and the
+/// unknown guarantees, and the file's text. A variant that failed also shows all evidence.
+pub fn variant_line(report: &Report, say: Option<&str>, width: usize, look: &Look) -> String {
+    let trial = &report.trial;
+    let id = trial.variant.as_deref().unwrap_or("base");
+    let signs =
+        trial.judgements.iter().map(|it| sign(it, &trial.plan.expectations[it.expectation]));
+    let signs = signs.collect::<Vec<_>>().join(" ");
+    let notes = if as_expected(trial) { not_holding(report) } else { Vec::new() };
+    let mut out = format!("    variant {}  {signs}", Tone::Strong.paint(&pad(id, width)));
     let indent = 4 + 8 + width.max(width_of(id)) + 2 + trial.judgements.len() * 2 + 1;
     if indent + 30 <= look.width {
-        let lines = wrap(&broken.join("; "), look.width.saturating_sub(indent));
-        out.push_str("  ");
-        out.push_str(&lines.join(&format!("\n{:indent$}", "")));
+        let notes: Vec<String> = notes.iter().map(|note| below(note, indent, look)).collect();
+        out.push_str(if signs.is_empty() { " " } else { "  " });
+        out.push_str(&notes.join(&format!("\n{:indent$}", "")));
     } else {
         let id = below(&format!("variant {id}"), 8, look);
-        out = format!("    {}\n        {}", Tone::Strong.paint(&id), signs.join(" "));
-        for text in &broken {
+        out = format!("    {}\n        {signs}", Tone::Strong.paint(&id));
+        for text in &notes {
             out.push_str(&format!("\n        {}", below(text, 8, look)));
         }
     }
@@ -128,22 +208,32 @@ pub fn variant_line(trial: &Trial, say: Option<&str>, width: usize, look: &Look)
     }
     let mut out = look.finish(out);
     if !as_expected(trial) {
-        out.push_str(&verdicts(trial, look));
+        out.push_str(&verdicts(report, look));
     }
     out
+}
+
+/// Returns a note for each violation that the scenario is about, and the names of all else that does not hold.
+fn not_holding(report: &Report) -> Vec<String> {
+    let Report { trial, entries } = report;
+    let violated = entries.iter().filter(|entry| !entry.violations().is_empty());
+    let (full, named): (Vec<&Entry>, Vec<&Entry>) =
+        violated.partition(|it| trial.judgements.is_empty() || it.judgement(trial).is_some());
+    let mut notes: Vec<String> =
+        full.iter().map(|it| format!("{} {} {}", it.guarantee, it.of, it.actual)).collect();
+    let unknown = names(entries.iter().filter(|entry| entry.is_unknown()));
+    for (label, names) in [("violated, no expectation", names(named)), ("unknown", unknown)] {
+        if !names.is_empty() {
+            notes.push(format!("{label}: {names}"));
+        }
+    }
+    notes
 }
 
 fn say(expectation: &Expectation) -> Option<&str> {
     match expectation {
         Expectation::Guarantee { say, .. } | Expectation::Fact { say, .. } => say.as_deref(),
     }
-}
-
-fn widths(trial: &Trial) -> (usize, usize) {
-    let subjects = trial.plan.expectations.iter().map(words::subject);
-    subjects.fold((0, 0), |(what, of), subject| {
-        (what.max(width_of(&subject.0)), of.max(width_of(&subject.1)))
-    })
 }
 
 fn sign(judgement: &Judgement, expectation: &Expectation) -> String {
@@ -157,28 +247,6 @@ fn sign(judgement: &Judgement, expectation: &Expectation) -> String {
     }
 }
 
-/// Returns `✓ processed-at-least-once  billing  violated, as expected: orders-0@2`.
-fn headline(trial: &Trial, judgement: &Judgement, widths: (usize, usize), look: &Look) -> String {
-    let expectation = &trial.plan.expectations[judgement.expectation];
-    let (what, of) = words::subject(expectation);
-    let head = format!("{}  {}", pad(&what, widths.0), pad(&of, widths.1));
-    // The result follows the subject if there is room to read it, or else stands below.
-    let indent = 6 + width_of(&head) + 2;
-    let (first, indent) = if indent + 30 <= look.width { (0, indent) } else { (usize::MAX, 8) };
-    let head = if first == 0 { head } else { below(&format!("{what} {of}"), 6, look) };
-    let lines = wrap(&outcome(trial, judgement), look.width.saturating_sub(indent).min(88));
-    let mut out = format!("    {} {head}", sign(judgement, expectation));
-    for (index, line) in lines.iter().enumerate() {
-        if index == first {
-            out.push_str(&format!("  {line}"));
-        } else {
-            out.truncate(out.trim_end().len());
-            out.push_str(&format!("\n{:indent$}{line}", ""));
-        }
-    }
-    format!("{}\n", out.trim_end())
-}
-
 /// Returns a text on as many lines as it needs, all but the first with this indent.
 fn below(text: &str, indent: usize, look: &Look) -> String {
     wrap(text, look.width.saturating_sub(indent).min(88)).join(&format!("\n{:indent$}", ""))
@@ -187,11 +255,7 @@ fn below(text: &str, indent: usize, look: &Look) -> String {
 /// Returns the result next to the expected one.
 pub(super) fn outcome(trial: &Trial, judgement: &Judgement) -> String {
     let expectation = &trial.plan.expectations[judgement.expectation];
-    let mut actual = judgement.actual.as_str();
-    // The reason for an early end is shown once, below.
-    if let TrialEnd::NoProgress { what } = &trial.end {
-        actual = actual.strip_suffix(&format!(": {what}")).unwrap_or(actual);
-    }
+    let actual: &str = &without_end(trial, &judgement.actual);
     match (expectation, judgement.met) {
         (Expectation::Guarantee { verdict: ExpectedVerdict::Violated, .. }, true) => {
             match actual.strip_prefix("violated") {
@@ -215,6 +279,14 @@ pub(super) fn outcome(trial: &Trial, judgement: &Judgement) -> String {
     }
 }
 
+/// Removes the reason for an early end from a verdict, because the report shows it once, below all verdicts.
+fn without_end(trial: &Trial, actual: &str) -> String {
+    match &trial.end {
+        TrialEnd::NoProgress { what } => actual.replacen(&format!(": {what}"), "", 1),
+        _ => actual.to_owned(),
+    }
+}
+
 fn but(expectation: &Expectation, actual: &str) -> String {
     let number = actual.parse::<i64>().is_ok();
     match expectation {
@@ -224,32 +296,12 @@ fn but(expectation: &Expectation, actual: &str) -> String {
 }
 
 /// Returns the violations by cause, in the checker's order.
-fn by_cause(violations: &[Violation]) -> IndexMap<Cause, Vec<&Violation>> {
+pub(super) fn by_cause(violations: &[Violation]) -> IndexMap<Cause, Vec<&Violation>> {
     let mut causes: IndexMap<_, Vec<_>> = IndexMap::new();
     for violation in violations {
         causes.entry(violation.cause).or_default().push(violation);
     }
     causes
-}
-
-fn evidence(violations: &[Violation], met: bool, history: &History, look: &Look, out: &mut String) {
-    for (cause, same) in by_cause(violations) {
-        let because = below(&format!("because {cause}"), 8, look).replacen(' ', "  ", 1);
-        let because = if met { because } else { Tone::Doubt.paint(&because) };
-        out.push_str(&format!("        {because}\n"));
-        for violation in same.iter().take(TOLD) {
-            if !met || violation.why.is_empty() {
-                let what = format!("{}: {}", violation.anomaly, violation.what);
-                out.push_str(&format!("         {}\n", below(&what, 9, look)));
-            }
-            chain(&violation.why, history, look, out);
-        }
-        if same.len() > TOLD {
-            let more = words::count(same.len() - TOLD, "more like it");
-            let more = more.strip_suffix('s').filter(|_| same.len() > TOLD + 1).unwrap_or(&more);
-            out.push_str(&format!("         and {more}\n"));
-        }
-    }
 }
 
 /// Writes the numbered events of a chain, with the event's id at the right.
@@ -283,15 +335,6 @@ pub(super) fn other_failures(trial: &Trial) -> impl Iterator<Item = String> {
         format!("step {step} never fired: {}", unfired.progress)
     });
     unfired.chain(end(trial))
-}
-
-fn troubles(trial: &Trial, look: &Look, out: &mut String) {
-    for reason in other_failures(trial) {
-        out.push_str(&format!("    {} {}\n", Tone::Bad.paint("✗"), below(&reason, 6, look)));
-    }
-    if let TrialEnd::Broken(broken) = &trial.end {
-        chain(&broken.why, &trial.history, look, out);
-    }
 }
 
 /// Returns the reason why the trial ended early.

@@ -1,6 +1,7 @@
 //! Puts times, places and actions into words, the same in every part of a report.
 
-use retrial_history::OffsetReach;
+use retrial_history::{Loss, OffsetReach};
+use retrial_model::MachineState;
 use retrial_plan::{Expectation, ExpectedVerdict, RecordAt, Step};
 use retrial_types::{Offset, SortedMap, TopicPartition};
 
@@ -35,6 +36,21 @@ pub(super) fn thousands(number: usize) -> String {
         text.push(digit);
     }
     text
+}
+
+/// Returns `up`, `paused`, `down`, or `ended` after an orderly stop.
+pub(super) fn state(state: MachineState) -> &'static str {
+    match state {
+        MachineState::Up => "up",
+        MachineState::Paused => "paused",
+        MachineState::Stopped(Loss::Nothing) => "ended",
+        MachineState::Stopped(_) => "down",
+    }
+}
+
+/// Returns the machine of a client. A further client in one process is named `MACHINE+NAME`.
+pub(super) fn machine(client: &str) -> &str {
+    client.split_once('+').map_or(client, |(machine, _)| machine)
 }
 
 /// The form of offsets, with or without their partition.

@@ -221,8 +221,8 @@ mod tests {
         assert_eq!(says("polls nothing"), "poll 没有得到消息");
         let elected = says("b2 is elected for orders-0, epoch 1");
         assert_eq!(elected, "b2 被选为 orders-0 的 leader，epoch 1");
-        let holds = says("holds under slow links, broker crashes (5 examined)");
-        assert_eq!(holds, "在链路变慢, broker 崩溃下成立（检查了 5 项）");
+        let holds = says("holds: 5 records checked under 1 slow link, 2 broker crashes");
+        assert_eq!(holds, "成立：经历 1 次链路变慢, 2 次 broker 崩溃，检查了 5 条消息");
         assert_eq!(
             says(
                 "violated: shop#0 was not acknowledged: TimeoutException, and 9 more like it (no-leader)"

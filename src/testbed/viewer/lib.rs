@@ -11,7 +11,7 @@
 //! | `tables.mjs` | draws partitions: copies of the log, and groups that read it |
 //! | `time.mjs` | makes the scale of time, in which quiet times are short |
 //! | `timeline.mjs` | draws machines, the story, messages and faults |
-//! | `verdicts.mjs` | lists the verdicts with their evidence |
+//! | `verdicts.mjs` | states the finding, and lists the verdicts with their evidence |
 //! | `app.mjs` | puts the page together, and moves through time |
 //! | `play.mjs` | asks `retrial play` for a run, and shows its page |
 //! | `editor.mjs` | is the page of `retrial play`: a scenario's text beside such a run |

@@ -2,7 +2,10 @@
 
 use retrial_checker::Trial;
 use retrial_history::{Event, FaultKind, Loss, MachineEvent, Message, NodeName, Phase, TrialEvent};
-use retrial_report::{Cell, Change, Origin, Picture, picture, run_lines, sentence, story_lines};
+use retrial_report::{
+    Cell, Change, Origin, Picture, Report, finding, picture, printed, run_lines, sentence,
+    story_lines,
+};
 use serde_json::{Value, json};
 
 /// The number of partitions that fit on one screen.
@@ -14,7 +17,7 @@ const TRIAL: &str = "trial";
 #[derive(Clone, Debug)]
 #[allow(missing_docs)]
 pub struct Shown<'a> {
-    pub trial: &'a Trial,
+    pub report: &'a Report,
     /// The text of the trial's variant.
     pub about: Option<&'a str>,
     pub messages: &'a [Message],
@@ -22,10 +25,11 @@ pub struct Shown<'a> {
 
 /// Returns the data of one run as JSON. `say` says a text in the page's language.
 pub(super) fn data(shown: &Shown, origin: &Origin, say: &dyn Fn(&str) -> String) -> Value {
-    let Shown { trial, about, messages } = *shown;
+    let Shown { report, about, messages } = *shown;
+    let trial = &report.trial;
     let history = &trial.history;
     let lanes = lanes(trial);
-    let picture = picture(trial, TABLES);
+    let picture = picture(report, TABLES);
     let scenes: Vec<Value> =
         picture.scenes.iter().map(|scene| json!([scene.event, say(&scene.says)])).collect();
     let story = story_lines(trial).into_iter().map(|line| {
@@ -46,13 +50,15 @@ pub(super) fn data(shown: &Shown, origin: &Origin, say: &dyn Fn(&str) -> String)
         let to = lane(&lanes, &message.to)?;
         (from != to).then(|| json!([from, to, message.sent, message.arrived]))
     });
-    let lines = run_lines(trial, origin);
+    let lines = run_lines(report, origin);
     let lines = lines.lines().map(|line| serde_json::from_str(line).expect("the lines are JSON"));
     let mut lines: Vec<Value> = lines.collect();
     lines.iter_mut().for_each(|line| translate(line, say));
     json!({
         "about": about.map(say),
+        "finding": finding(report).iter().map(|sentence| say(sentence)).collect::<Vec<_>>(),
         "lines": lines,
+        "printed": printed(trial).map(|(event, line)| json!([event.id, line])).collect::<Vec<_>>(),
         "lanes": lanes,
         "end": history.events.last().map_or(0, |event| event.at),
         "story": story.collect::<Vec<_>>(),
@@ -69,7 +75,7 @@ pub(super) fn data(shown: &Shown, origin: &Origin, say: &dyn Fn(&str) -> String)
 }
 
 /// The keys of texts for people in the lines of a run.
-const SAID: [&str; 5] = ["says", "what", "action", "actual", "expected"];
+const SAID: [&str; 7] = ["says", "what", "action", "actual", "expected", "bug", "remedy"];
 
 /// Says the texts inside in another language.
 fn translate(value: &mut Value, say: &dyn Fn(&str) -> String) {

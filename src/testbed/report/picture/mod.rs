@@ -6,8 +6,8 @@
 //! | `cells` | lists what a cell may show |
 //! | `tables` | defines the parts of a picture |
 //! | `columns` | chooses the offsets that a table shows |
-//! | `records` | finds out what became of each record of a partition |
-//! | `paint` | follows the events, and notes each change of a row |
+//! | `partition`, `producer` | ask the model for the rows of a table at an event |
+//! | `paint` | notes each change of a row |
 //! | `scenes` | chooses the moments that tell the story |
 //!
 //! The terminal (`moment`) and the page of a run draw the same tables.
@@ -15,7 +15,8 @@
 mod cells;
 mod columns;
 mod paint;
-mod records;
+mod partition;
+mod producer;
 mod scenes;
 mod tables;
 

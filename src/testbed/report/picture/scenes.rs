@@ -1,11 +1,10 @@
 //! Chooses the moments that tell the story of a trial, and the one that matters most.
 
-use retrial_checker::{Trial, TrialEnd, Verdict, Violation};
+use retrial_checker::{Trial, TrialEnd, Violation};
 use retrial_history::{Event, EventId, EventKind, LogChange, Loss, MachineEvent, TrialEvent};
-use retrial_plan::{Expectation, Guarantee};
 use retrial_types::SortedMap;
 
-use super::super::{survey::survey, verdicts};
+use super::super::{Report, verdicts};
 use super::tables::{Picture, Scene};
 
 /// A moment includes the messages that are on their way, in nanoseconds.
@@ -13,46 +12,13 @@ const SETTLES: u64 = 10_000_000;
 /// The author's sentence about a step also explains what follows so soon.
 const SOON: u64 = 1_000_000_000;
 
-/// A broken guarantee, and of whom.
-pub(super) struct Claim {
-    pub guarantee: Guarantee,
-    pub of: String,
-    pub violation: Violation,
-}
-
-impl Claim {
-    /// Returns `None` if the verdict names no violation.
-    fn new(guarantee: Guarantee, of: &str, verdict: &Verdict) -> Option<Self> {
-        let Verdict::Violated { violations } = verdict else { return None };
-        let violation = merged(violations.first()?, violations);
-        Some(Claim { guarantee, of: of.to_owned(), violation })
-    }
-}
-
-/// Returns the broken guarantees: first those that the scenario does not expect.
-pub(super) fn claims(trial: &Trial) -> Vec<Claim> {
-    if trial.plan.expectations.is_empty() {
-        let found = survey(trial).into_iter();
-        return found.filter_map(|it| Claim::new(it.guarantee, &it.of, &it.verdict)).collect();
-    }
-    let mut judged: Vec<_> = trial.judgements.iter().collect();
-    judged.sort_by_key(|judgement| judgement.met);
-    let mut claims = Vec::new();
-    for judgement in judged {
-        if let Expectation::Guarantee { guarantee, of, .. } =
-            &trial.plan.expectations[judgement.expectation]
-            && let Some(verdict) = &judgement.verdict
-        {
-            claims.extend(Claim::new(*guarantee, of, verdict));
-        }
-    }
-    claims
-}
-
-/// Returns the first violation with the records of all.
-fn merged(first: &Violation, all: &[Violation]) -> Violation {
-    let records = all.iter().flat_map(|violation| violation.records.iter().cloned());
-    Violation { records: records.collect(), ..first.clone() }
+/// Returns the violation that the scenes show: one of an unmet expectation, or else an expected one, or else the first.
+fn shown(report: &Report) -> Option<&Violation> {
+    let first = report.violations().min_by_key(|(entry, _)| {
+        let judgement = entry.judgement(&report.trial);
+        (judgement.is_none(), judgement.map(|it| (it.met, it.expectation)))
+    });
+    first.map(|(_, violation)| violation)
 }
 
 /// An author's sentence that explains the present events.
@@ -67,12 +33,13 @@ struct Narration {
 ///
 /// The first is the start and the last is the end. Between them are the author's sentences, each at the last event that
 /// it explains, and the evidence for which there is no sentence.
-pub(super) fn scenes(trial: &Trial, claims: &[Claim]) -> Vec<Scene> {
+pub(super) fn scenes(report: &Report) -> Vec<Scene> {
+    let trial = &report.trial;
     let events = &trial.history.events;
     let steps = events.iter().filter(|it| matches!(it.kind.trial(), Some(TrialEvent::Step { .. })));
     let last_step = steps.map(|event| event.id).next_back();
     let is_narrated = events.iter().any(|event| narration(trial, event).is_some());
-    let evidence = evidence(trial, claims);
+    let evidence = evidence(trial, shown(report));
     let mut told: Vec<Scene> = Vec::new();
     let mut open: Option<Narration> = None;
     for event in events {
@@ -133,9 +100,9 @@ fn start(events: &[Event]) -> EventId {
     first.map_or(EventId(0), |event| event.id)
 }
 
-/// Returns the events that prove the first broken guarantee. The testbed's own come when all is over.
-fn evidence<'a>(trial: &Trial, claims: &'a [Claim]) -> SortedMap<EventId, &'a str> {
-    let links = claims.first().into_iter().flat_map(|claim| &claim.violation.why);
+/// Returns the events that prove a violation. The testbed's own come when all is over.
+fn evidence<'a>(trial: &Trial, violation: Option<&'a Violation>) -> SortedMap<EventId, &'a str> {
+    let links = violation.into_iter().flat_map(|violation| &violation.why);
     let of_machines = links.filter(|link| &*trial.history.event(link.event).node != "trial");
     of_machines.map(|link| (link.event, &*link.says)).collect()
 }

@@ -15,6 +15,13 @@ pub struct Table {
     pub rows: Vec<RowHead>,
 }
 
+impl Table {
+    /// Returns a cell for each column that is no gap.
+    pub(super) fn cells(&self, cell: impl Fn(i64) -> Cell) -> Vec<Option<Cell>> {
+        self.columns.iter().map(|column| column.map(&cell)).collect()
+    }
+}
+
 /// The part of a row that never changes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RowHead {

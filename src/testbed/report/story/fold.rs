@@ -2,10 +2,10 @@
 
 use std::collections::VecDeque;
 
-use retrial_checker::{Trial, Verdict};
 use retrial_history::NodeName;
 use retrial_types::{SortedMap, SortedSet};
 
+use super::super::Report;
 use super::line::{StoryLine, Weight};
 
 /// Lines that a story may have on a page of paper or a terminal.
@@ -62,11 +62,11 @@ pub(super) fn crowds(lines: Vec<StoryLine>) -> Vec<StoryLine> {
 
 /// Decides which lines are shown: all, unless there are too many. `height` returns how much room a line takes.
 pub(super) fn choose(
-    trial: &Trial,
+    report: &Report,
     lines: &[StoryLine],
     height: &dyn Fn(&StoryLine) -> usize,
 ) -> Vec<bool> {
-    let evidence = evidence(trial, lines);
+    let evidence = evidence(report, lines);
     let mut seen: SortedSet<Shape> = SortedSet::new();
     let mut shown = vec![false; lines.len()];
     let mut rest = VecDeque::new();
@@ -98,15 +98,12 @@ pub(super) fn choose(
     shown
 }
 
-/// Returns the found with the events on which verdicts rest.
-fn evidence(trial: &Trial, lines: &[StoryLine]) -> SortedSet<usize> {
-    let violated = trial.judgements.iter().filter_map(|judgement| match &judgement.verdict {
-        Some(Verdict::Violated { violations }) => violations.first(),
-        _ => None,
-    });
+/// Returns the indices of the lines with the events on which verdicts rest.
+fn evidence(report: &Report, lines: &[StoryLine]) -> SortedSet<usize> {
+    let violated = report.entries.iter().filter_map(|entry| entry.violations().first());
     let mut found = SortedSet::new();
     for link in violated.flat_map(|violation| &violation.why) {
-        let node = &trial.history.event(link.event).node;
+        let node = &report.trial.history.event(link.event).node;
         let told = lines.iter().enumerate().take_while(|(_, line)| line.first <= link.event);
         let last = told.filter(|(_, line)| line.node == *node).last();
         found.extend(last.map(|(index, _)| index));

@@ -13,4 +13,5 @@ mod shares;
 mod stretch;
 mod tell;
 
-pub use page::{Line, story, story_lines};
+pub(crate) use page::story;
+pub use page::{Line, story_lines};

@@ -7,7 +7,7 @@ use retrial_history::{EventId, NodeName};
 use retrial_types::SortedMap;
 
 use super::super::look::{Tone, pad, width_of, wrap};
-use super::super::{Look, words};
+use super::super::{Look, Report, words};
 use super::fold::{choose, crowds};
 use super::line::{Status, StoryLine, Weight};
 
@@ -82,14 +82,14 @@ pub fn story_lines(trial: &Trial) -> Vec<Line> {
 }
 
 /// Returns the story as text with colours, which ends in a line end.
-pub fn story(trial: &Trial, look: &Look) -> String {
-    look.finish(lay_out(trial, &crowds(super::tell::lines(trial)), look))
+pub(crate) fn story(report: &Report, look: &Look) -> String {
+    look.finish(lay_out(report, &crowds(super::tell::lines(&report.trial)), look))
 }
 
-fn lay_out(trial: &Trial, lines: &[StoryLine], look: &Look) -> String {
-    let mut page = Page::new(trial, lines, look);
+fn lay_out(report: &Report, lines: &[StoryLine], look: &Look) -> String {
+    let mut page = Page::new(&report.trial, lines, look);
     page.header();
-    let shown = choose(trial, lines, &|line| page.height(line));
+    let shown = choose(report, lines, &|line| page.height(line));
     let told = lines.iter().zip(&shown);
     let all = told.filter(|(line, shown)| !**shown && line.weight != Weight::Silent).count();
     let mut last = None;

@@ -4,9 +4,8 @@
 
 use std::sync::Arc;
 
-use retrial_history::{
-    ElectionKind, Event, EventId, LogChange, NodeName, PartitionChange, ReplicaChange, Setup,
-};
+use retrial_history::{ElectionKind, Event, EventId, LogChange, NodeName, PartitionChange, Setup};
+use retrial_model::{Incarnation, Timelines};
 use retrial_types::{Offset, SortedMap, TopicPartition};
 
 use super::super::{look::Tone, words};
@@ -15,21 +14,16 @@ use super::line::StoryLine;
 /// Topics with more partitions get no line for each partition when they are created.
 const TOLD_AT_CREATION: u32 = 4;
 
-/// The state of a partition.
-#[derive(Debug, Default)]
-struct Copies {
-    replicas: Vec<NodeName>,
-    leader: Option<NodeName>,
-    epoch: i32,
-    isr: Vec<NodeName>,
-    ends: SortedMap<NodeName, Offset>,
-    high_watermarks: SortedMap<NodeName, Offset>,
+/// A partition just after an event.
+struct Copies<'a> {
+    partition: &'a TopicPartition,
+    state: &'a Incarnation,
+    event: EventId,
 }
 
-/// The state of each partition with more than one replica.
+/// Writes the lines about partitions with more than one replica.
 #[derive(Debug, Default)]
 pub(super) struct Replicas {
-    partitions: SortedMap<TopicPartition, Copies>,
     /// The last change of an ISR: the index of its line, and its partition epoch.
     isr_told: Option<(usize, TopicPartition, i32)>,
 }
@@ -44,54 +38,35 @@ pub(super) enum StoryChange {
 
 impl Replicas {
     /// Takes the event; `next` is the index that its line would have.
-    pub(crate) fn hear(&mut self, event: &Event, next: usize, setup: &Setup) -> StoryChange {
-        if let Some((partition, PartitionChange::Created { replicas, leader, isr, epoch, .. })) =
-            event.kind.partition_change()
-            && replicas.len() > 1
-            && !partition.topic.as_str().starts_with("__")
-        {
-            let copies = Copies {
-                replicas: replicas.clone(),
-                leader: leader.clone(),
-                epoch: *epoch,
-                isr: isr.clone(),
-                ..Copies::default()
-            };
-            self.partitions.insert(partition.clone(), copies);
-            let Some(leader) = leader else { return StoryChange::Nothing };
-            let topic = setup.topics.get(partition.topic.as_str());
-            if topic.is_some_and(|topic| topic.partitions > TOLD_AT_CREATION) {
-                return StoryChange::Nothing;
-            }
-            let text = format!("{partition}, epoch {epoch}; ISR {}", set(isr));
-            let line = line(event, leader, "▶ leads", text).tone(Tone::Accent);
-            return StoryChange::Add(line.notable());
-        }
-        let Some(partition) = event.kind.partition() else { return StoryChange::Nothing };
-        let Some(copies) = self.partitions.get_mut(partition) else { return StoryChange::Nothing };
-        copies.move_ends(event);
+    pub(crate) fn hear(
+        &mut self,
+        event: &Event,
+        next: usize,
+        timelines: &Timelines,
+        setup: &Setup,
+    ) -> StoryChange {
+        let copies = event.kind.partition().and_then(|it| Copies::at(timelines, it, event.id));
+        let Some(copies) = copies else { return StoryChange::Nothing };
+        let partition = copies.partition;
         if let Some((_, LogChange::Truncated { from, to })) = event.kind.log()
             && from > to
         {
-            return StoryChange::Add(copies.cut(event, partition, *from, *to));
+            return StoryChange::Add(copies.cut(event, *from, *to));
         }
         let Some((_, change)) = event.kind.partition_change() else { return StoryChange::Nothing };
         match change {
             PartitionChange::IsrShrunk { isr, was, partition_epoch }
             | PartitionChange::IsrGrown { isr, was, partition_epoch } => {
-                copies.isr.clone_from(isr);
                 self.isr_told = Some((next, partition.clone(), *partition_epoch));
                 let text = format!("{partition}: {} → {}", set(was), set(isr));
-                let node = copies.leader.clone().unwrap_or_else(trial);
+                let node = copies.leader().cloned().unwrap_or_else(trial);
                 StoryChange::Add(line(event, &node, "ISR", text).tone(tone(isr, was)).notable())
             }
-            PartitionChange::Elected { leader, was, epoch, how, partition_epoch } => {
-                copies.leader.clone_from(leader);
-                copies.epoch = *epoch;
+            PartitionChange::Elected { leader, was, how, partition_epoch, .. } => {
                 if leader == was {
                     return StoryChange::Nothing;
                 }
-                let line = copies.elected(event, partition, was.as_ref(), *how);
+                let line = copies.elected(event, was.as_ref(), *how);
                 match self.isr_told.take() {
                     Some((place, of, with)) if of == *partition && with == *partition_epoch => {
                         StoryChange::Replace(place, line)
@@ -100,54 +75,64 @@ impl Replicas {
                 }
             }
             PartitionChange::ReplicasChanged { replicas } => {
-                copies.replicas.clone_from(replicas);
-                let node = copies.leader.clone().unwrap_or_else(trial);
+                let node = copies.leader().cloned().unwrap_or_else(trial);
                 let text = format!("{partition} to {}", set(replicas));
                 StoryChange::Add(line(event, &node, "assigned", text).notable())
             }
-            PartitionChange::Created { .. } => StoryChange::Nothing,
+            PartitionChange::Created { leader, isr, epoch, .. } => {
+                let topic = setup.topics.get(partition.topic.as_str());
+                let is_small = topic.is_none_or(|topic| topic.partitions <= TOLD_AT_CREATION);
+                let Some(leader) = leader.as_ref().filter(|_| is_small) else {
+                    return StoryChange::Nothing;
+                };
+                let text = format!("{partition}, epoch {epoch}; ISR {}", set(isr));
+                StoryChange::Add(line(event, leader, "▶ leads", text).tone(Tone::Accent).notable())
+            }
         }
-    }
-
-    /// Returns the state of the partitions that a broker leads.
-    pub(crate) fn led_by(&self, broker: &NodeName) -> Vec<String> {
-        let led =
-            self.partitions.iter().filter(|(_, copies)| copies.leader.as_ref() == Some(broker));
-        led.map(|(partition, copies)| copies.standing(partition)).collect()
     }
 }
 
-impl Copies {
-    fn move_ends(&mut self, event: &Event) {
-        if let Some((_, end)) = event.kind.log_end() {
-            self.ends.insert(event.node.clone(), end);
-        }
-        if let Some((_, ReplicaChange::HighWatermark { offset })) = event.kind.replica() {
-            self.high_watermarks.insert(event.node.clone(), *offset);
-        }
+/// Returns the state of the partitions that the machine of the event leads.
+pub(super) fn led_by(timelines: &Timelines, event: &Event) -> Vec<String> {
+    let existing = timelines.incarnations.existing(event.id).into_iter();
+    let all = existing.filter_map(|(partition, _)| Copies::at(timelines, partition, event.id));
+    all.filter(|copies| copies.leader() == Some(&event.node)).map(|it| it.standing()).collect()
+}
+
+impl<'a> Copies<'a> {
+    /// Returns `None` for an internal partition, and for one that was created with a single replica.
+    fn at(timelines: &'a Timelines, partition: &'a TopicPartition, event: EventId) -> Option<Self> {
+        let state = timelines.incarnations.at(partition, event);
+        let (_, replicas) = state.assigned.until(event).first()?;
+        let is_shown = replicas.len() > 1 && !partition.topic.as_str().starts_with("__");
+        is_shown.then_some(Copies { partition, state, event })
+    }
+
+    fn leader(&self) -> Option<&'a NodeName> {
+        self.state.leader_at(self.event)
+    }
+
+    fn epoch(&self) -> i32 {
+        self.state.leaders.at(self.event).map_or(0, |leadership| leadership.epoch)
+    }
+
+    fn isr(&self) -> String {
+        set(self.state.isr.at(self.event).map_or(&[], Vec::as_slice))
     }
 
     fn end_of(&self, node: &NodeName) -> Offset {
-        self.ends.get(node).copied().unwrap_or(Offset(0))
+        self.state.logs.get(node).and_then(|it| it.end.at(self.event)).copied().unwrap_or_default()
     }
 
-    fn elected(
-        &self,
-        event: &Event,
-        partition: &TopicPartition,
-        was: Option<&NodeName>,
-        how: ElectionKind,
-    ) -> StoryLine {
-        let Some(leader) = &self.leader else {
+    fn elected(&self, event: &Event, was: Option<&NodeName>, how: ElectionKind) -> StoryLine {
+        let (partition, epoch, isr) = (self.partition, self.epoch(), self.isr());
+        let Some(leader) = self.leader() else {
             let text = format!(
-                "{partition}, epoch {}: no live replica is known to have every record; ISR {}",
-                self.epoch,
-                set(&self.isr)
+                "{partition}, epoch {epoch}: no live replica is known to have every record; ISR {isr}"
             );
             return line(event, &trial(), "✗ leaderless", text).tone(Tone::Bad).notable();
         };
-        let mut text =
-            format!("{partition}, epoch {} from offset {} on", self.epoch, self.end_of(leader));
+        let mut text = format!("{partition}, epoch {epoch} from offset {} on", self.end_of(leader));
         if let Some(was) = was {
             text.push_str(&format!(", after {was}"));
         }
@@ -156,31 +141,32 @@ impl Copies {
             text.push_str("; an unclean election: it may lack what was acknowledged");
             tone = Tone::Bad;
         }
-        text.push_str(&format!("; ISR {}", set(&self.isr)));
-        line(event, leader, "▶ leads", text).tone(tone).notable()
+        line(event, leader, "▶ leads", format!("{text}; ISR {isr}")).tone(tone).notable()
     }
 
-    fn cut(&self, event: &Event, of: &TopicPartition, from: Offset, to: Offset) -> StoryLine {
-        let whose = match &self.leader {
+    fn cut(&self, event: &Event, from: Offset, to: Offset) -> StoryLine {
+        let whose = match self.leader() {
             Some(leader) if *leader != event.node => {
-                format!(": not in the log of {leader}, who leads in epoch {}", self.epoch)
+                format!(": not in the log of {leader}, who leads in epoch {}", self.epoch())
             }
             _ => String::new(),
         };
-        let text = words::span(of, to, from) + &whose;
+        let text = words::span(self.partition, to, from) + &whose;
         line(event, &event.node, "✗ cuts off", text).tone(Tone::Bad).notable()
     }
 
     /// Returns `orders-0: epoch 0, ISR {b1,b2,b3}, high watermark 10; logs end at b1 25, b2 11, b3 11`.
-    fn standing(&self, partition: &TopicPartition) -> String {
-        let leader = self.leader.as_ref();
-        let high_watermark = leader.and_then(|leader| self.high_watermarks.get(leader));
-        let ends = self.replicas.iter().map(|node| format!("{node} {}", self.end_of(node)));
+    fn standing(&self) -> String {
+        let log = self.leader().and_then(|leader| self.state.logs.get(leader));
+        let high_watermark = log.and_then(|log| log.high_watermark.at(self.event));
+        let replicas = self.state.assigned.at(self.event).into_iter().flatten();
+        let ends = replicas.map(|node| format!("{node} {}", self.end_of(node)));
         format!(
-            "{partition}: epoch {}, ISR {}, high watermark {}; logs end at {}",
-            self.epoch,
-            set(&self.isr),
-            high_watermark.copied().unwrap_or(Offset(0)),
+            "{}: epoch {}, ISR {}, high watermark {}; logs end at {}",
+            self.partition,
+            self.epoch(),
+            self.isr(),
+            high_watermark.copied().unwrap_or_default(),
             ends.collect::<Vec<_>>().join(", ")
         )
     }

@@ -1,5 +1,7 @@
 //! Merges undisturbed events into one line: a producer's sends, a consumer's rounds.
 
+use std::sync::Arc;
+
 use indexmap::IndexMap;
 use retrial_history::{Event, EventId, NodeName, OffsetReach, RecordId};
 use retrial_types::{Offset, TopicPartition};
@@ -24,7 +26,8 @@ struct Repeated {
 pub(super) struct Sends {
     begin: Option<(EventId, u64)>,
     until: u64,
-    sent: usize,
+    /// The number of records by topic.
+    sent: IndexMap<Arc<str>, usize>,
     acked: usize,
     acked_until: u64,
     /// By word and error.
@@ -32,9 +35,9 @@ pub(super) struct Sends {
 }
 
 impl Sends {
-    pub(crate) fn sent(&mut self, event: &Event) {
+    pub(crate) fn sent(&mut self, event: &Event, topic: &Arc<str>) {
         self.touch(event);
-        self.sent += 1;
+        *self.sent.entry(Arc::clone(topic)).or_default() += 1;
     }
 
     pub(crate) fn acked(&mut self, event: &Event) {
@@ -69,17 +72,11 @@ impl Sends {
         self.until = event.at;
     }
 
-    pub(crate) fn tell(
-        self,
-        node: &NodeName,
-        topic: &str,
-        unacked: bool,
-        lines: &mut Vec<StoryLine>,
-    ) {
+    pub(crate) fn tell(self, node: &NodeName, unacked: bool, lines: &mut Vec<StoryLine>) {
         if let Some((first, at)) = self.begin {
             // These are acknowledgements of records sent before the last disturbance.
-            let word = if self.sent == 0 { "is acked" } else { "sends" };
-            let line = StoryLine::new(first, at, node, word, self.text(topic, unacked));
+            let word = if self.sent.is_empty() { "is acked" } else { "sends" };
+            let line = StoryLine::new(first, at, node, word, self.text(unacked));
             lines.push(line.until(self.until));
         }
         for ((word, what), times) in self.troubles {
@@ -99,20 +96,23 @@ impl Sends {
         }
     }
 
-    fn text(&self, topic: &str, unacked: bool) -> String {
+    fn text(&self, unacked: bool) -> String {
         let by = words::time(self.acked_until);
         let acked = if unacked {
             "no acknowledgement asked for".to_owned()
-        } else if self.sent == 0 {
+        } else if self.sent.is_empty() {
             return format!("{} by {by}", words::count(self.acked, "record"));
         } else if self.acked == 0 {
             "none acknowledged yet".to_owned()
-        } else if self.acked == self.sent {
+        } else if self.acked == self.sent.values().sum::<usize>() {
             format!("all acknowledged by {by}")
         } else {
             format!("{} acknowledged by {by}", self.acked)
         };
-        format!("{} to {topic}; {acked}", words::count(self.sent, "record"))
+        let topics = self.sent.iter();
+        let topics =
+            topics.map(|(topic, sent)| format!("{} to {topic}", words::count(*sent, "record")));
+        format!("{}; {acked}", topics.collect::<Vec<_>>().join(", "))
     }
 }
 
@@ -122,6 +122,10 @@ pub(super) enum ActionKind {
     Poll,
     Process,
     HandOff,
+    /// It sends the record to a topic that it consumes itself, such as a retry topic.
+    Forward,
+    /// It gives the record an alternative effect, such as a dead letter.
+    Divert,
     Commit,
     AutoCommit,
 }
@@ -224,6 +228,8 @@ impl Act {
             ActionKind::Poll => "poll",
             ActionKind::Process => "process",
             ActionKind::HandOff => "hand off",
+            ActionKind::Forward => "forward",
+            ActionKind::Divert => "divert",
             ActionKind::Commit | ActionKind::AutoCommit => "commit",
         }
     }
@@ -232,6 +238,8 @@ impl Act {
         match self.kind {
             ActionKind::Poll => format!("← {}", self.places.text(naming)),
             ActionKind::Process | ActionKind::HandOff => self.places.text(naming),
+            ActionKind::Forward => format!("{} for a retry", self.places.text(naming)),
+            ActionKind::Divert => format!("{} to its alternative effect", self.places.text(naming)),
             ActionKind::Commit => words::reach(&self.reach, naming),
             ActionKind::AutoCommit => format!("{} (auto)", words::reach(&self.reach, naming)),
         }

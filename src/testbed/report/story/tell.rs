@@ -8,18 +8,19 @@ use std::sync::Arc;
 
 use retrial_checker::{Trial, TrialEnd};
 use retrial_history::{
-    BrokerEvent, ClientEvent, ClusterEvent, CommitKind, DecisionReason, Event, EventId, EventKind,
-    GroupChange, LogChange, Loss, MachineEvent, NodeName, Outcome, Phase, PositionReason,
-    ProgramEvent, TransactionChange, TransactionResult, TrialEvent,
+    BrokerEvent, ClientEvent, CommitKind, DecisionReason, Event, EventId, EventKind, GroupChange,
+    LogChange, Loss, MachineEvent, NodeName, Outcome, Phase, PositionReason, ProgramEvent,
+    TransactionChange, TransactionResult, TrialEvent, Uncertainty,
 };
+use retrial_model::Timelines;
 use retrial_plan::Action;
-use retrial_types::{Offset, SortedMap, TopicPartition};
+use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
 use super::super::look::Tone;
 use super::super::words::{self, Naming};
 use super::doings::{coalesce, doings};
 use super::line::{Status, StoryLine, Weight};
-use super::replicas::{Links, Replicas, StoryChange};
+use super::replicas::{Links, Replicas, StoryChange, led_by};
 use super::stretch::{ActionKind, Rounds, Sends};
 
 /// Positions set this soon after a member joined are part of its join.
@@ -46,6 +47,7 @@ fn line(event: &Event, word: &str, text: impl ToString) -> StoryLine {
 
 struct StoryWriter<'a> {
     trial: &'a Trial,
+    timelines: Timelines,
     naming: Naming,
     /// The event that shows a step's effect, and the step's index.
     doings: SortedMap<EventId, usize>,
@@ -59,9 +61,9 @@ struct StoryWriter<'a> {
     in_hand: SortedMap<NodeName, String>,
     /// Members that reported themselves that they left.
     left: SortedMap<NodeName, EventId>,
+    /// The uncertainties that have a line already.
+    uncertain: SortedSet<(NodeName, Uncertainty)>,
     replicas: Replicas,
-    /// Starts of logs from which retention or an operator deleted records.
-    log_starts: SortedMap<TopicPartition, Offset>,
     links: Links,
     lines: Vec<StoryLine>,
     /// True if a fault occurred or a machine went down, so that the heal has an effect.
@@ -75,6 +77,7 @@ impl<'a> StoryWriter<'a> {
         let (doings, done_by) = doings(trial);
         StoryWriter {
             trial,
+            timelines: Timelines::of(&trial.history),
             naming: if partitions == 1 { Naming::OffsetsOnly } else { Naming::Full },
             doings,
             done_by,
@@ -83,8 +86,8 @@ impl<'a> StoryWriter<'a> {
             joins: SortedMap::new(),
             in_hand: SortedMap::new(),
             left: SortedMap::new(),
+            uncertain: SortedSet::new(),
             replicas: Replicas::default(),
-            log_starts: SortedMap::new(),
             links: Links::default(),
             lines: Vec::new(),
             troubled: false,
@@ -92,9 +95,6 @@ impl<'a> StoryWriter<'a> {
     }
 
     fn hear(&mut self, event: &Event) {
-        if let Some(ClusterEvent::TopicDeleted { topic }) = event.kind.cluster() {
-            self.log_starts.retain(|partition, _| partition.topic.as_str() != &**topic);
-        }
         self.hear_replica(event);
         self.hear_machine(event);
         self.hear_producer(event);
@@ -163,9 +163,8 @@ impl<'a> StoryWriter<'a> {
 
     fn tell_sends(&mut self, node: &NodeName, sends: Sends) {
         let setup = self.trial.history.setup.producers.get(node);
-        let topic = setup.map_or("?", |setup| &setup.topic);
         let unacked = setup.is_some_and(|setup| &*setup.acks == "0");
-        sends.tell(node, topic, unacked, &mut self.lines);
+        sends.tell(node, unacked, &mut self.lines);
     }
 
     /// Handles steps, faults, and starts and stops of machines. Each ends every merged line.
@@ -181,8 +180,20 @@ impl<'a> StoryWriter<'a> {
             EventKind::Trial(TrialEvent::NoProgress { what }) => {
                 line(event, "✗ STUCK", what).tone(Tone::Bad).last()
             }
+            EventKind::Trial(TrialEvent::CutOff { client, what, key }) => {
+                let text = format!("{client}: {what}; raise {key} to wait longer");
+                line(event, "? cut off", text).tone(Tone::Doubt).last()
+            }
+            EventKind::Trial(TrialEvent::SetupFailed { client, .. }) => {
+                line(event, "✗ SET-UP", client).tone(Tone::Bad).last()
+            }
             EventKind::Machine(change) => {
                 let Some(line) = self.line_of_machine(event, change) else { return };
+                // A further client in a process repeats the events of its machine.
+                if words::machine(&event.node) != &*event.node {
+                    self.break_line(&event.node);
+                    return self.push(line.silent());
+                }
                 line
             }
             _ => return,
@@ -240,7 +251,7 @@ impl<'a> StoryWriter<'a> {
     /// Adds the state of the partitions that a stopped broker led.
     fn with_standing(&self, event: &Event, mut line: StoryLine) -> StoryLine {
         if line.becomes.is_some_and(|status| status != Status::Up) {
-            line.standing = self.replicas.led_by(&event.node);
+            line.standing = led_by(&self.timelines, event);
             if line.standing.len() > STANDING + 1 {
                 let more = line.standing.len() - STANDING;
                 line.standing.truncate(STANDING);
@@ -263,7 +274,12 @@ impl<'a> StoryWriter<'a> {
     }
 
     fn hear_replica(&mut self, event: &Event) {
-        match self.replicas.hear(event, self.lines.len(), &self.trial.history.setup) {
+        match self.replicas.hear(
+            event,
+            self.lines.len(),
+            &self.timelines,
+            &self.trial.history.setup,
+        ) {
             StoryChange::Add(line) => self.push(line),
             StoryChange::Replace(place, line) => {
                 self.lines[place].weight = Weight::Silent;
@@ -298,7 +314,9 @@ impl<'a> StoryWriter<'a> {
 
     fn hear_producer(&mut self, event: &Event) {
         match &event.kind {
-            EventKind::Program(ProgramEvent::Sent { .. }) => self.sends_of(event).sent(event),
+            EventKind::Program(ProgramEvent::Sent { topic, .. }) => {
+                self.sends_of(event).sent(event, topic)
+            }
             EventKind::Program(ProgramEvent::SendEnded { record, outcome, .. }) => {
                 let (word, what) = match outcome {
                     Outcome::Ok => {
@@ -359,7 +377,7 @@ impl<'a> StoryWriter<'a> {
                     .tone(Tone::Doubt)
             }
             EventKind::Log { partition, change: LogChange::StartMoved { offset } } => {
-                let Some(gone) = self.deleted(partition, *offset) else { return };
+                let Some(gone) = self.deleted(event.id, partition, *offset) else { return };
                 line(event, "deletes", format!("{gone}; the log starts at {offset}"))
             }
             EventKind::Broker(BrokerEvent::StorageFailed { error }) => {
@@ -396,12 +414,11 @@ impl<'a> StoryWriter<'a> {
     }
 
     /// Returns the records deleted at the start of a log, unless another replica has reported them.
-    fn deleted(&mut self, partition: &TopicPartition, start: Offset) -> Option<String> {
-        let before = self.log_starts.entry(partition.clone()).or_default();
-        if partition.topic.as_str().starts_with("__") || *before >= start {
-            return None;
-        }
-        Some(words::span(partition, std::mem::replace(before, start), start))
+    fn deleted(&self, event: EventId, partition: &TopicPartition, start: Offset) -> Option<String> {
+        let state = self.timelines.incarnations.at(partition, event);
+        let before = event.0.checked_sub(1).map_or(Offset(0), |it| state.start_at(EventId(it)));
+        let is_shown = before < start && !partition.topic.as_str().starts_with("__");
+        is_shown.then(|| words::span(partition, before, start))
     }
 
     /// Handles membership, errors and ends of consumers. Each ends the member's own merged line.
@@ -412,6 +429,13 @@ impl<'a> StoryWriter<'a> {
                 self.in_hand.remove(&event.node);
                 let text = format!("{partition}@{offset}: {error}");
                 Some(line(event, "✗ handler", text).tone(Tone::Bad))
+            }
+            EventKind::Program(ProgramEvent::Uncertain { about, reason }) => {
+                // A program may be uncertain about each of its records. The first one says why.
+                if self.uncertain.insert((event.node.clone(), *about)) {
+                    self.push(line(event, "? unclear", reason).tone(Tone::Doubt).notable());
+                }
+                None
             }
             EventKind::Program(ProgramEvent::ConsumerClosed) => {
                 self.left.insert(event.node.clone(), event.id);
@@ -509,6 +533,12 @@ impl<'a> StoryWriter<'a> {
         self.rounds.entry(event.node.clone()).or_default()
     }
 
+    fn is_alternative(&self, member: &NodeName, effect: usize) -> bool {
+        let mut groups = self.trial.history.setup.groups.values();
+        let group = groups.find(|group| group.members.contains(member));
+        group.and_then(|group| group.effects.get(effect)).is_some_and(|it| it.is_alternative)
+    }
+
     /// Handles the undisturbed round of a consumer's loop.
     fn hear_round(&mut self, event: &Event) {
         match &event.kind {
@@ -525,6 +555,15 @@ impl<'a> StoryWriter<'a> {
             }
             EventKind::Program(ProgramEvent::HandedOff { partition, offset }) => {
                 self.rounds_of(event).handled(ActionKind::HandOff, event, partition, *offset);
+            }
+            EventKind::Program(ProgramEvent::Forwarded { of, .. }) => {
+                self.rounds_of(event).handled(ActionKind::Forward, event, &of.partition, of.offset);
+            }
+            // A required effect is part of `process`.
+            EventKind::Program(ProgramEvent::Observed { effect, of, .. })
+                if self.is_alternative(&event.node, *effect) =>
+            {
+                self.rounds_of(event).handled(ActionKind::Divert, event, &of.partition, of.offset);
             }
             EventKind::Client(ClientEvent::CommitEnded { kind, outcome: Outcome::Ok, offsets }) => {
                 let kind = match kind {

@@ -5,7 +5,7 @@ use retrial_checker::Trial;
 use retrial_plan::EffectKind;
 
 use super::super::{Look, Signs, ledgers, story};
-use super::{plain, sample};
+use super::{plain, report, sample};
 
 fn look() -> Look {
     Look::new(120, Signs::Unicode)
@@ -42,7 +42,7 @@ fn rounds_merge_between_faults_and_the_disturbed_one_is_told_in_detail() {
         b2 recovers orders-1@9\n";
     lines += &round("billing/2", 1, 10, 11);
     lines += "b1 removes billing/1\n trial checks";
-    assert_snapshot!(plain(&story(&trial(3, &lines), &look())));
+    assert_snapshot!(plain(&story(&report(&trial(3, &lines)), &look())));
 }
 
 /// Returns the lines that contain the words.
@@ -56,7 +56,7 @@ fn records_before_a_readers_start_are_not_missing() {
     let mut trial = trial(3, &lines);
     let group = &mut trial.history.setup.groups["billing"];
     (group.reader, group.effect) = (true, EffectKind::None);
-    let strips = plain(&ledgers(&trial, &look()));
+    let strips = plain(&ledgers(&report(&trial), &look()));
     assert_eq!(lines_of(&strips, "delivered"), ["delivered   · · · 1 1"]);
 }
 
@@ -70,7 +70,7 @@ fn a_deletion_and_a_failure_are_told_once_and_members_have_the_names_of_their_ma
         b1 rebalances billing/2-135e669b joined
         b1 halts no space
         b1 halts storage failed: no space";
-    let story = plain(&story(&trial(3, lines), &look()));
+    let story = plain(&story(&report(&trial(3, lines)), &look()));
     assert_eq!(lines_of(&story, "✗ disk").len(), 1, "{story}");
     let told = [lines_of(&story, "deletes"), lines_of(&story, "rebalance")].concat();
     let ends = ["orders-0@0..9; the log starts at 10", "orders-0@10; the log starts at 11"];
@@ -85,7 +85,7 @@ fn a_loop_of_errors_is_told_a_few_times_and_fits_on_a_page() {
         format!("{round}billing/1 errs TimeoutException of turn {number}\nwait 500\n")
     };
     let lines = (0..200).map(turn).collect::<String>() + "b1 crashes\nstuck the limit of 1m";
-    let story = plain(&story(&trial(3, &lines), &look()));
+    let story = plain(&story(&report(&trial(3, &lines)), &look()));
     assert!(story.lines().count() < 80, "{story}");
     for told in ["of turn 0\n", "of turn 2\n", "✗ CRASH", "✗ STUCK", "lines left out. --html"] {
         assert!(story.contains(told), "{told}: {story}");
@@ -96,7 +96,7 @@ fn a_loop_of_errors_is_told_a_few_times_and_fits_on_a_page() {
 fn the_same_event_on_many_partitions_is_one_line() {
     let lines: String =
         (0..30).map(|number| format!("b1 suffers sever fault {number}\n")).collect();
-    let story = plain(&story(&trial(3, &lines), &look()));
+    let story = plain(&story(&report(&trial(3, &lines)), &look()));
     assert_eq!(
         lines_of(&story, "fault"),
         [
@@ -109,7 +109,7 @@ fn the_same_event_on_many_partitions_is_one_line() {
 fn many_machines_get_narrower_columns_and_too_many_get_none() {
     let page = |brokers| {
         let trial = trial(brokers, &round("billing/1", 0, 0, 0));
-        plain(&story(&trial, &Look::new(100, Signs::Unicode)))
+        plain(&story(&report(&trial), &Look::new(100, Signs::Unicode)))
     };
     assert_snapshot!(format!("{}\n{}", page(7), page(40)));
 }
@@ -117,11 +117,14 @@ fn many_machines_get_narrower_columns_and_too_many_get_none() {
 #[test]
 fn a_long_log_shows_only_where_the_picture_changes() {
     let rounds = [(0, 39), (50, 199), (120, 120)].map(|(a, b)| round("billing/1", 0, a, b));
-    assert_snapshot!(plain(&ledgers(&trial(3, &(rounds.concat() + "log 0..199")), &look())));
+    assert_snapshot!(plain(&ledgers(
+        &report(&trial(3, &(rounds.concat() + "log 0..199"))),
+        &look()
+    )));
 }
 
 #[test]
 fn a_long_log_without_a_blemish_is_one_line_and_an_empty_one_says_so() {
     let lines = round("billing/1", 0, 0, 99) + "log 0..99 orders-1@";
-    assert_snapshot!(plain(&ledgers(&trial(3, &lines), &look())));
+    assert_snapshot!(plain(&ledgers(&report(&trial(3, &lines)), &look())));
 }

@@ -6,7 +6,7 @@ use insta::assert_snapshot;
 use proptest::{collection::vec, prelude::*, sample::Index};
 
 use super::super::{Origin, finished_line, lines_schema, read_trace, run_lines, write_trace};
-use super::sample;
+use super::{report, sample};
 
 fn origin() -> Origin {
     Origin {
@@ -18,8 +18,8 @@ fn origin() -> Origin {
 
 #[test]
 fn a_run_is_json_lines_of_one_shape() {
-    let mut out = run_lines(&sample::lesson(), &origin());
-    out.push_str(&run_lines(&sample::wreck(), &origin()));
+    let mut out = run_lines(&report(&sample::lesson()), &origin());
+    out.push_str(&run_lines(&report(&sample::wreck()), &origin()));
     out.push_str(&finished_line(2, 1, 4));
     let schema = lines_schema();
     let kinds = schema["oneOf"].as_array().unwrap();

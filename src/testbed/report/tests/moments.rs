@@ -3,7 +3,7 @@
 use retrial_checker::{Trial, TrialEnd};
 
 use super::super::{Cell, Picture, picture};
-use super::sample;
+use super::{report, sample};
 
 /// Returns the row of a table after an event, one letter for each offset.
 fn row(picture: &Picture, event: retrial_history::EventId, table: &str, name: &str) -> String {
@@ -25,7 +25,7 @@ fn lesson() -> Trial {
 
 /// Returns the sentence with which a page opens, and what a group has done by then.
 fn opening(trial: &Trial) -> (String, String) {
-    let picture = picture(trial, 9);
+    let picture = picture(&report(trial), 9);
     let scene = &picture.scenes[picture.opens];
     (scene.says.clone(), row(&picture, scene.event, "orders-0", "billing processed"))
 }
@@ -39,7 +39,7 @@ fn a_page_opens_where_the_group_has_passed_its_lost_records() {
 
 #[test]
 fn a_record_is_lost_only_when_nobody_will_process_it() {
-    let picture = picture(&lesson(), 9);
+    let picture = picture(&report(&lesson()), 9);
     let events = picture.scenes.iter().map(|scene| scene.event);
     let rows: Vec<_> =
         events.map(|at| row(&picture, at, "orders-0", "billing processed")).collect();
@@ -53,7 +53,7 @@ fn a_record_is_lost_only_when_nobody_will_process_it() {
 fn a_stuck_trial_opens_with_the_reason() {
     let trial = sample::wreck();
     assert!(matches!(trial.end, TrialEnd::NoProgress { .. }));
-    let picture = picture(&trial, 9);
+    let picture = picture(&report(&trial), 9);
     assert_eq!(picture.opens, picture.scenes.len() - 1);
     assert_eq!(picture.scenes[picture.opens].says, "no progress: the limit of 1m");
 }

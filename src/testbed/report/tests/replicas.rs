@@ -3,7 +3,7 @@
 use insta::assert_snapshot;
 
 use super::super::{Look, Signs, ledgers, story};
-use super::{plain, sample};
+use super::{plain, report, sample};
 
 /// Returns the page of a trial with ten records on three brokers and three more on the leader only, which dies.
 fn page(election: &str) -> String {
@@ -34,7 +34,7 @@ fn page(election: &str) -> String {
     let mut trial = sample::trial(plan, &lines);
     trial.history.setup.groups.clear();
     let look = Look::new(100, Signs::Unicode);
-    plain(&(story(&trial, &look) + "\n" + &ledgers(&trial, &look)))
+    plain(&(story(&report(&trial), &look) + "\n" + &ledgers(&report(&trial), &look)))
 }
 
 #[test]

@@ -61,6 +61,7 @@ pub(crate) const COMMITTED_FIRST: &str = "
     billing/1 processes 5..9
     trial checks
     log 0..9
+    left state Stable
     left committed 10";
 
 /// A retry doubled a record, sends failed, a step never fired, and the trial made no progress.

@@ -1,13 +1,13 @@
 // The page: one run, the moment that is looked at, and below it everything else about the run.
 
-import { html, render, useEffect, useRef, useState } from "preact";
+import { html, render, useEffect, useMemo, useRef, useState } from "preact";
 import { data, t } from "data";
 import { Run } from "run";
 import { Scenes } from "scenes";
 import { Tables } from "tables";
 import { seconds } from "time";
 import { Timeline } from "timeline";
-import { Verdicts } from "verdicts";
+import { Finding, Verdicts } from "verdicts";
 
 const runs = data.runs.map((one) => new Run(one));
 
@@ -65,10 +65,24 @@ const Story = ({ run, event, all, go }) => {
   </ol>`;
 };
 
+/** The output of the real programs, with the time and the machine of each line. */
+const Output = ({ run }) => {
+  const width = Math.max(...run.lanes.map((lane) => lane.length));
+  const lines = run.printed.map(([event, line]) => {
+    const [at, lane] = run.events[event];
+    return `${seconds(at).padStart(10)}  ${run.lanes[lane].padEnd(width)}  ${line}`;
+  });
+  return html`<section class="output">
+    <h2>${t("What the programs printed")}</h2>
+    <pre tabindex="0">${lines.join("\n")}</pre>
+  </section>`;
+};
+
 /** Another run at its own moment. */
 const Other = ({ other }) => html`<section class="other">
   <h2>${other.name}</h2>
   <p>${other.about ?? data.summary}</p>
+  <${Finding} run=${other} />
   <${Tables} run=${other} event=${opening(other)} height=${innerHeight * 0.6} />
   <${Verdicts} run=${other} event=${-1} go=${() => {}} />
 </section>`;
@@ -107,6 +121,8 @@ const App = () => {
     if (index === beside) setBeside(-1);
     go(opening(runs[index]));
   };
+  // The output may be long, and does not change with the moment.
+  const output = useMemo(() => run.printed.length > 0 && html`<${Output} run=${run} />`, [run]);
   const name = (one) => (one.name === "base" ? t("the lesson itself") : one.name);
   const options = runs.map((one, index) => html`<option key=${index} value=${index}>${name(one)}</option>`);
   return html`<main>
@@ -129,6 +145,7 @@ const App = () => {
           <${Verdicts} ...${{ run, event, go }} />
         </section>
       </div>
+      ${output}
       <div class="about">
         ${run.about && html`<p>${run.about}</p>`}
         ${data.game && html`<p>${t("This is a game. Play it with")} <code>retrial play ${run.head.file}</code></p>`}

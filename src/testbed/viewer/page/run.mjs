@@ -13,7 +13,8 @@ export class Run {
     const ofType = (type) => run.lines.filter((line) => line.type === type);
     [this.head] = ofType("run-started");
     [this.result] = ofType("run-finished");
-    this.expectations = ofType("expectation");
+    this.verdicts = ofType("verdict");
+    this.facts = ofType("expectation").filter((line) => line.verdict === null);
     this.steps = new Map(ofType("step-fired").map((step) => [step.event, step]));
     this.name = this.head.variant ?? "base";
     this.forget();

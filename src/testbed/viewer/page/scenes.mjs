@@ -4,9 +4,10 @@ import { html, useEffect, useState } from "preact";
 import { data, t } from "data";
 import { Tables } from "tables";
 import { seconds } from "time";
+import { Finding } from "verdicts";
 
-/** Room that the title and the sentence take, in pixels. */
-const AROUND = 290;
+/** Room that the title, the finding and the sentence take, in pixels. */
+const AROUND = 340;
 
 /** The link to the next lesson of a book. */
 const NEXT = document.querySelector("a[rel=next]");
@@ -60,9 +61,10 @@ export const Scenes = ({ run, event, go }) => {
   const to = (index) => go(run.scenes[Math.min(Math.max(index, 0), last)][0]);
   const [chosen, choose] = useState(0);
   const asks = scene === 0 && isHere && data.predict && run.name === "base";
-  // The summary would tell the answer.
+  // The summary and the finding would tell the answer.
   const [text, kind] = asks && !chosen ? [t("What do you think?"), ""] : textOf(run, event, scene);
   return html`<section class="scene">
+    ${!asks && html`<${Finding} run=${run} />`}
     ${asks ? html`<${Question} ...${{ chosen, choose }} />` : html`<${Tables} ...${{ run, event }} height=${height - AROUND} />`}
     <div class="foot">
       <p class="says ${kind} ${sizeOf(text)}" aria-live="polite">

@@ -1,0 +1,46 @@
+//! Says whose bug a violation is, if it is one, and what to change.
+
+use retrial_checker::{Trial, Violation};
+use retrial_plan::{BugIn, Plan};
+
+use super::words;
+
+/// Returns the sentences that follow the evidence of a violation.
+pub(super) fn advice(trial: &Trial, violation: &Violation) -> String {
+    let remedy = violation.cause.remedy();
+    bug(trial, violation).map_or_else(|| remedy.to_owned(), |bug| format!("{bug} {remedy}"))
+}
+
+/// Returns a sentence that names the faulty software, or `None` if Kafka and its clients worked as designed.
+pub(super) fn bug(trial: &Trial, violation: &Violation) -> Option<&'static str> {
+    let component = violation.cause.bug()?;
+    let setup = &trial.history.setup;
+    Some(match (component, involves_program(trial, violation)) {
+        (BugIn::Client, true) => "This is a bug in your client library.",
+        (BugIn::Either, true) => "This is a bug in your client library or in the broker.",
+        (BugIn::Broker, _) if setup.apache_kafka => "This is a bug in Apache Kafka.",
+        (BugIn::Either, _) if setup.apache_kafka => {
+            "This is a bug in Apache Kafka or in Retrial's simulated client."
+        }
+        _ if trial.plan.behaviour.changed().next().is_some() => {
+            "This is a bug in the release that [behaviour] selects, or else in Retrial."
+        }
+        _ => "This is a bug in Retrial, not in your program.",
+    })
+}
+
+/// True if the evidence shows a real program. Evidence without any client may be about each of them.
+fn involves_program(trial: &Trial, violation: &Violation) -> bool {
+    let nodes = violation.why.iter().map(|link| &trial.history.event(link.event).node);
+    let clients: Vec<bool> = nodes.filter_map(|node| is_program(&trial.plan, node)).collect();
+    if clients.is_empty() { trial.plan.has_programs() } else { clients.contains(&true) }
+}
+
+/// Returns whether a client is a real program, or `None` if the node is no client.
+fn is_program(plan: &Plan, node: &str) -> Option<bool> {
+    let machine = words::machine(node);
+    let group = plan.groups.values().find(|group| group.members.iter().any(|it| it == machine));
+    let producer = plan.producers.get(machine).map(|producer| producer.program.is_some());
+    let reader = plan.readers.contains_key(machine).then_some(false);
+    group.map(|group| group.is_program()).or(producer).or(reader)
+}

@@ -1,0 +1,296 @@
+//! The table of a partition at any event: a row for each copy of its log, and for each group that reads it.
+
+use retrial_history::{EventId, NodeName};
+use retrial_model::{END, Incarnation, Model, ReplicaLog, Timeline};
+use retrial_plan::Guarantee;
+use retrial_types::{Offset, SortedMap};
+
+use super::super::records::{Reader, Records, Times, Transaction, named, passed};
+use super::super::{Report, words};
+use super::tables::{Row, RowHead, Scene, Table};
+use super::{cells::Cell, columns::columns};
+
+pub(super) struct PartitionTable<'a> {
+    pub table: Table,
+    model: &'a Model<'a>,
+    records: &'a Records<'a>,
+    /// Numbers or keys of records, if their order is in question.
+    names: Option<SortedMap<Offset, String>>,
+    /// Records that are not the same in all copies, with the event that made them differ.
+    differing: SortedMap<Offset, EventId>,
+    /// Since when the leader's log lacks each lost record.
+    lost_since: SortedMap<Offset, EventId>,
+    work: Vec<Work<'a>>,
+}
+
+/// A row that counts how often a group processed each record, or gave it its effects.
+struct Work<'a> {
+    reader: &'a Reader<'a>,
+    what: &'static str,
+    times: &'a Times,
+    /// Records that the group had to do and never did, with the event after which it could not any more.
+    missed: SortedMap<Offset, EventId>,
+}
+
+/// Returns an offset of a replica's log after an event.
+fn offset_at(
+    log: Option<&ReplicaLog>,
+    of: fn(&ReplicaLog) -> &Timeline<Offset>,
+    event: EventId,
+) -> Offset {
+    log.and_then(|log| of(log).at(event)).copied().unwrap_or_default()
+}
+
+/// Returns the end of the leader's log after an event.
+fn leader_end(state: &Incarnation, event: EventId) -> Option<Offset> {
+    Some(offset_at(state.logs.get(state.leader_at(event)?), |log| &log.end, event))
+}
+
+/// Returns the ends of the logs of the assigned replicas after an event.
+fn ends(state: &Incarnation, event: EventId) -> impl Iterator<Item = Offset> {
+    let replicas = state.assigned.at(event).into_iter().flatten();
+    replicas.filter_map(move |node| state.logs.get(node)?.end.at(event).copied())
+}
+
+impl<'a> PartitionTable<'a> {
+    pub(super) fn new(
+        report: &Report,
+        model: &'a Model<'a>,
+        records: &'a Records<'a>,
+        scenes: &[Scene],
+    ) -> Self {
+        let partition = &records.partition;
+        let last = model.history.events.last().map_or(END, |event| event.id);
+        let work = work(report, model, records, last);
+        // The ends of the logs in the scenes are where something happens.
+        let scenes = scenes.iter().map(|scene| scene.event);
+        let points = scenes.flat_map(|event| ends(model.incarnations.at(partition, event), event));
+        let points: Vec<i64> = points.map(|end| end.0).collect();
+        let columns = columns(records.end, &points, |it| looks(records, &work, Offset(it)));
+        let mut rows: Vec<RowHead> =
+            records.nodes.iter().map(|node| RowHead::new(node, "log")).collect();
+        let names = names(report, records).map(|(what, names)| {
+            let texts = columns.iter().map(|it| it.and_then(|it| names.get(&Offset(it))));
+            let texts = texts.map(|text| text.cloned().unwrap_or_default()).collect();
+            rows.push(RowHead { texts, ..RowHead::new("", what) });
+            names
+        });
+        if !records.lost.is_empty() {
+            rows.push(RowHead::new("", "acknowledged"));
+        }
+        rows.extend(work.iter().map(|row| RowHead::new(row.reader.group, row.what)));
+        let lost_since = records.lost.iter().filter_map(|offset| {
+            let acked = *records.acked.get(offset)?;
+            let state = model.incarnations.at(partition, acked);
+            Some((*offset, loss(state, *offset, acked).unwrap_or(last)))
+        });
+        PartitionTable {
+            table: Table { name: partition.to_string(), columns, rows },
+            differing: differing(report, records),
+            lost_since: lost_since.collect(),
+            model,
+            records,
+            names,
+            work,
+        }
+    }
+
+    /// Returns its note and its rows after an event.
+    pub(super) fn rows(&self, event: EventId) -> Vec<Row> {
+        let state = self.model.incarnations.at(&self.records.partition, event);
+        let exists = state.deleted_before(EventId(event.0 + 1)).is_none();
+        let Some(replicas) = state.assigned.at(event).filter(|_| exists) else {
+            return vec![Row::default(); self.table.rows.len() + 1];
+        };
+        let note = match state.leaders.at(event).map(|it| (&it.leader, it.epoch)) {
+            // Its only copy says so.
+            Some((Some(_), _)) if replicas.len() == 1 => String::new(),
+            Some((Some(leader), epoch)) => format!("led by {leader}, epoch {epoch}"),
+            _ => "no leader".to_owned(),
+        };
+        let mut rows = vec![Row { note, is_up: true, ..Row::default() }];
+        rows.extend(self.records.nodes.iter().map(|node| match replicas.contains(node) {
+            true => self.replica(event, state, node, replicas.len() == 1),
+            false => Row::default(),
+        }));
+        if let Some(names) = &self.names {
+            let end = leader_end(state, event).unwrap_or_default();
+            rows.push(self.row(|offset| match offset {
+                offset if offset >= end || !names.contains_key(&offset) => Cell::Empty,
+                offset if self.records.late.contains(&offset) => Cell::Late,
+                _ => Cell::Name,
+            }));
+        }
+        if !self.records.lost.is_empty() {
+            rows.push(self.row(|offset| self.acknowledged(event, offset)));
+        }
+        let end = ends(state, event).max().unwrap_or_default();
+        rows.extend(self.work.iter().map(|work| self.group(event, end, work)));
+        rows
+    }
+
+    fn row(&self, cell: impl Fn(Offset) -> Cell) -> Row {
+        Row { is_up: true, cells: self.table.cells(|it| cell(Offset(it))), ..Row::default() }
+    }
+
+    fn acknowledged(&self, event: EventId, offset: Offset) -> Cell {
+        if self.lost_since.get(&offset).is_some_and(|since| *since <= event) {
+            return Cell::Lost;
+        }
+        let acked = self.records.acked.get(&offset);
+        if acked.is_some_and(|acked| *acked <= event) { Cell::Acked } else { Cell::Empty }
+    }
+
+    fn replica(&self, event: EventId, state: &Incarnation, node: &NodeName, is_alone: bool) -> Row {
+        let log = state.logs.get(node);
+        let start = offset_at(log, |log| &log.start, event);
+        let end = offset_at(log, |log| &log.end, event);
+        let cleaned = offset_at(log, |log| &log.cleaned, event);
+        // A leader without followers commits at once, and reports no high watermark.
+        let committed = if is_alone { end } else { offset_at(log, |it| &it.high_watermark, event) };
+        let row = self.row(|offset| match self.records.transactions.get(&offset) {
+            _ if offset >= end => Cell::Empty,
+            _ if offset < start || offset < cleaned && self.records.is_compacted(offset) => {
+                Cell::Deleted
+            }
+            _ if self.differing.get(&offset).is_some_and(|since| *since <= event) => {
+                Cell::Differing
+            }
+            Some((Transaction::Marker(result), _)) => Cell::Marker(*result),
+            Some((_, marker)) if *marker >= end => Cell::Open,
+            Some((Transaction::Aborted, _)) => Cell::Aborted,
+            _ if offset < committed => Cell::Committed,
+            _ => Cell::Written,
+        });
+        let machine = self.model.machines.get(node).and_then(|states| states.at(event));
+        let machine = machine.map_or("down", |state| words::state(*state));
+        let role = if state.leader_at(event) == Some(node) {
+            "leader"
+        } else if state.isr.at(event).is_some_and(|isr| isr.contains(node)) {
+            "in sync"
+        } else {
+            "out of sync"
+        };
+        let note = match (machine, is_alone) {
+            ("up", true) => String::new(),
+            ("up", false) => role.to_owned(),
+            (machine, true) => machine.to_owned(),
+            (machine, false) => format!("{role}, {machine}"),
+        };
+        Row { note, is_up: machine == "up", ..row }
+    }
+
+    /// Returns the row of a group. `end` is that of the longest copy of the log.
+    fn group(&self, event: EventId, end: Offset, work: &Work<'_>) -> Row {
+        let Work { reader, times, missed, .. } = work;
+        let is_first = work.what == "processed";
+        let row = self.row(|offset| {
+            let times = times.get(&offset).into_iter().flatten().filter(|it| **it <= event).count();
+            let delivered = reader.delivered.get(&offset).and_then(|polls| polls.first());
+            match times {
+                1.. if self.records.is_aborted(offset) && !reader.setup.read_committed => {
+                    Cell::Unwanted
+                }
+                1.. => Cell::Times(u8::try_from(times).unwrap_or(u8::MAX)),
+                _ if missed.get(&offset).is_some_and(|since| *since <= event) => Cell::Missed,
+                _ if offset >= end => Cell::Empty,
+                _ if !self.records.is_for(reader, offset) => Cell::Other,
+                _ if is_first && delivered.is_some_and(|poll| *poll <= event) => Cell::Delivered,
+                _ => Cell::Empty,
+            }
+        });
+        let partition = &self.records.partition;
+        let group = self.model.groups.get(reader.group);
+        let committed = group.and_then(|it| Some(it.commits.get(partition)?.at(event)?.offset.0));
+        let assignment = group.and_then(|group| group.assignments.at(event));
+        let mut owners = assignment.into_iter().flat_map(|it| it.revoking.iter().chain(&it.owners));
+        // The only member has nearly the name of its group.
+        let owner = owners.find(|(it, _)| it == partition && reader.setup.members.len() > 1);
+        let notes = owner.map(|(_, owner)| owner.to_string()).into_iter();
+        let notes = notes.chain(committed.map(|offset| format!("committed {offset}")));
+        let notes: Vec<String> = notes.filter(|_| is_first && !reader.setup.reader).collect();
+        Row { note: notes.join(", "), committed, ..row }
+    }
+}
+
+/// Returns the rows of the groups that read the partition. `last` is the trial's last event.
+fn work<'a>(
+    report: &Report,
+    model: &Model<'_>,
+    records: &'a Records<'a>,
+    last: EventId,
+) -> Vec<Work<'a>> {
+    let mut rows = Vec::new();
+    for reader in &records.readers {
+        // A reader may stop wherever it likes.
+        let named = named(report, &records.partition, |entry| entry.of == reader.group);
+        let owed = if reader.is_certain && !reader.setup.reader { &reader.owed } else { &named };
+        for (what, times) in
+            [("processed", Some(&reader.processed)), ("effects", reader.effects.as_ref())]
+        {
+            let Some(times) = times else { continue };
+            let missed = owed.iter().filter(|offset| times.get(offset).is_none_or(Vec::is_empty));
+            let missed = missed.filter(|_| reader.setup.shows_work);
+            let missed = missed
+                .map(|it| (*it, passed(model, reader.group, &records.partition, *it).min(last)));
+            rows.push(Work { reader, what, times, missed: missed.collect() });
+        }
+    }
+    rows
+}
+
+/// Returns what distinguishes an offset from others at the end. Markers look like their neighbours, because there is one
+/// after each few records.
+fn looks(records: &Records<'_>, work: &[Work<'_>], mut offset: Offset) -> impl PartialEq + use<> {
+    while offset.0 > 0 && records.is_marker(offset) {
+        offset = offset + -1;
+    }
+    let groups = work.iter();
+    let groups = groups
+        .map(|it| (it.times.get(&offset).map_or(0, Vec::len), it.missed.contains_key(&offset)));
+    (records.lost.contains(&offset), records.is_aborted(offset), groups.collect::<Vec<_>>())
+}
+
+/// Returns the first event, from a record's acknowledgement on, after which the leader's log ends before the record.
+fn loss(state: &Incarnation, offset: Offset, acked: EventId) -> Option<EventId> {
+    let elections = state.leaders.changes().iter().map(|(event, _)| *event);
+    let ends = state.logs.values().flat_map(|log| log.end.changes());
+    let cuts = ends.filter(|(_, end)| *end <= offset).map(|(event, _)| *event);
+    let events = elections.chain(cuts).filter(|event| *event > acked).chain([acked]);
+    events.filter(|event| leader_end(state, *event).is_some_and(|end| end <= offset)).min()
+}
+
+/// Returns the records that two replicas have in different forms, each with the event that made them differ.
+fn differing(report: &Report, records: &Records<'_>) -> SortedMap<Offset, EventId> {
+    let mut found = SortedMap::new();
+    for (_, violation) in
+        report.violations().filter(|(it, _)| it.guarantee == Guarantee::ReplicasAgree)
+    {
+        let mut events = violation.why.iter().map(|link| link.event);
+        let since = events.rfind(|event| *report.trial.history.event(*event).node != *"trial");
+        let here = violation.records.iter().filter(|it| it.partition == records.partition);
+        found.extend(here.map(|record| (record.offset, since.unwrap_or_default())));
+    }
+    found
+}
+
+/// Returns the keys or the numbers of the records, and which of the two, if their order is in question.
+fn names(
+    report: &Report,
+    records: &Records<'_>,
+) -> Option<(&'static str, SortedMap<Offset, String>)> {
+    use Guarantee::{KeyOrder, NoDuplicateAppend, PartitionOrder, TopicOrder};
+    let violated: Vec<Guarantee> = report.violations().map(|(entry, _)| entry.guarantee).collect();
+    let is_of_order =
+        [PartitionOrder, TopicOrder, NoDuplicateAppend].iter().any(|it| violated.contains(it));
+    // A reordering within a partition shows in the numbers, although it also breaks the order of each key.
+    let is_of_keys = violated.contains(&KeyOrder) && records.late.is_empty();
+    if records.log.is_none() || records.late.is_empty() && !is_of_keys && !is_of_order {
+        return None;
+    }
+    let texts = records.logged().iter().filter_map(|record| match &record.key {
+        Some(key) if is_of_keys => Some((record.offset, key.to_string())),
+        _ => Some((record.offset, record.id.as_ref()?.number.to_string())),
+    });
+    Some((if is_of_keys { "key" } else { "record" }, texts.collect()))
+}

@@ -1,0 +1,327 @@
+//! Gathers from the model what became of each record of a partition. The strips of the terminal and the tables of a
+//! moment both show this.
+
+use retrial_guarantees::lost_records;
+use retrial_history::{
+    ClientEvent, EventId, Fate, GroupSetup, LoggedRecord, NodeName, PositionReason,
+    TransactionResult,
+};
+use retrial_model::{END, FinalLog, Model, Seen};
+use retrial_plan::{EffectKind, Guarantee};
+use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
+
+use super::survey::{Entry, Report};
+
+/// Events by the offset of their record, each list in order.
+pub(super) type Times = SortedMap<Offset, Vec<EventId>>;
+
+/// The records of a partition, and what groups did with them.
+pub(super) struct Records<'a> {
+    pub partition: TopicPartition,
+    /// The highest end that a copy of the log had.
+    pub end: i64,
+    /// Every broker that had a copy.
+    pub nodes: Vec<NodeName>,
+    /// The log at the end, if it was read back.
+    pub log: Option<FinalLog<'a>>,
+    /// How the transaction of an offset ended, and where its marker is. A marker is at its own place.
+    pub transactions: SortedMap<Offset, (Transaction, Offset)>,
+    /// The first acknowledgement at each offset.
+    pub acked: SortedMap<Offset, EventId>,
+    /// Acknowledged records that are not there at the end.
+    pub lost: SortedSet<Offset>,
+    /// Records that are there twice, or after a later one of their producer.
+    pub late: SortedSet<Offset>,
+    /// Records that a violation names. An early commit alone does no harm to its records.
+    pub named: SortedSet<Offset>,
+    pub readers: Vec<Reader<'a>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Transaction {
+    Committed,
+    /// Aborted, or open at the end.
+    Aborted,
+    Marker(TransactionResult),
+}
+
+/// A group's work on the records of a partition.
+pub(super) struct Reader<'a> {
+    pub group: &'a str,
+    pub setup: &'a GroupSetup,
+    /// The first offset that the group had to read.
+    pub began: Offset,
+    /// The records that it had to do.
+    pub owed: SortedSet<Offset>,
+    /// False if it may have done more than the history shows, or if the trial stopped waiting for it.
+    pub is_certain: bool,
+    pub delivered: Times,
+    pub processed: Times,
+    /// The times that a record got its effects, if these differ from the processing.
+    pub effects: Option<Times>,
+}
+
+/// Returns the partitions in the order of the file, which is that of the records' way, without Kafka's own topics.
+pub(super) fn partitions<'a>(report: &Report, model: &Model<'a>) -> Vec<Records<'a>> {
+    let all = model.incarnations.all().map(|(partition, _)| partition);
+    let all: SortedSet<&TopicPartition> = all.chain(model.logs.keys().copied()).collect();
+    let own = all.into_iter().filter(|partition| !partition.topic.as_str().starts_with("__"));
+    let mut lost = lost_records(model);
+    let all = own.map(|it| Records::new(report, model, it, lost.remove(it).unwrap_or_default()));
+    let mut all: Vec<Records> = all.collect();
+    let topics = &report.trial.plan.topics;
+    all.sort_by_key(|it| topics.get_index_of(it.partition.topic.as_str()).unwrap_or(usize::MAX));
+    for (group, setup) in &model.history.setup.groups {
+        let forwarded = forwarded(model, group);
+        for records in all.iter_mut().filter(|it| setup.topics.contains(&it.partition.topic.0)) {
+            let mut reader = Reader::new(model, (group, setup), records, &forwarded);
+            reader.owed = named(report, &records.partition, |entry| entry.of == **group);
+            let logged = records.logged().iter().map(|record| record.offset);
+            let owed: Vec<Offset> = logged.filter(|it| records.is_for(&reader, *it)).collect();
+            reader.owed.extend(owed);
+            records.readers.push(reader);
+        }
+    }
+    all
+}
+
+/// Returns the records of the partition that the violations of some verdicts name.
+pub(super) fn named(
+    report: &Report,
+    partition: &TopicPartition,
+    counts: impl Fn(&Entry) -> bool,
+) -> SortedSet<Offset> {
+    let violations = report.violations().filter(|(entry, _)| counts(entry));
+    let records = violations.flat_map(|(_, violation)| &violation.records);
+    records.filter(|record| record.partition == *partition).map(|record| record.offset).collect()
+}
+
+impl<'a> Records<'a> {
+    fn new(
+        report: &Report,
+        model: &Model<'a>,
+        partition: &TopicPartition,
+        lost: SortedSet<Offset>,
+    ) -> Self {
+        let log = model.logs.get(partition).copied();
+        let mut end = log.map_or(0, |log| log.end.0);
+        let mut nodes: Vec<NodeName> = Vec::new();
+        for (_, incarnation) in model.incarnations.all().filter(|(it, _)| *it == partition) {
+            let ends = incarnation.logs.values().flat_map(|log| log.end.changes());
+            end = ends.fold(end, |end, (_, offset)| end.max(offset.0));
+            for node in incarnation.assigned.changes().iter().flat_map(|(_, nodes)| nodes) {
+                if !nodes.contains(node) {
+                    nodes.push(node.clone());
+                }
+            }
+        }
+        let mut acked = SortedMap::new();
+        for ack in
+            model.acked.iter().filter(|it| it.partition == partition && it.offset >= Offset(0))
+        {
+            acked.entry(ack.offset).or_insert(ack.event);
+        }
+        Records {
+            partition: partition.clone(),
+            end,
+            nodes,
+            log,
+            transactions: transactions(model, partition),
+            acked,
+            lost,
+            late: late(log.map_or(&[], |log| log.records)),
+            named: named(report, partition, |it| {
+                it.guarantee != Guarantee::NoCommitPassesUnprocessed
+            }),
+            readers: Vec::new(),
+        }
+    }
+
+    /// Returns the records of the log at the end.
+    pub(crate) fn logged(&self) -> &'a [LoggedRecord] {
+        self.log.map_or(&[], |log| log.records)
+    }
+
+    /// Returns the record that the log holds at the offset in the end.
+    pub(crate) fn at(&self, offset: Offset) -> Option<&'a LoggedRecord> {
+        self.log?.at(offset)
+    }
+
+    pub(crate) fn transaction(&self, offset: Offset) -> Option<Transaction> {
+        self.transactions.get(&offset).map(|(transaction, _)| *transaction)
+    }
+
+    pub(crate) fn is_aborted(&self, offset: Offset) -> bool {
+        self.transaction(offset) == Some(Transaction::Aborted)
+    }
+
+    pub(crate) fn is_marker(&self, offset: Offset) -> bool {
+        matches!(self.transaction(offset), Some(Transaction::Marker(_)))
+    }
+
+    /// True if compaction has left a gap here in the log at the end.
+    pub(crate) fn is_compacted(&self, offset: Offset) -> bool {
+        self.log
+            .is_some_and(|log| (log.start..log.end).contains(&offset) && log.at(offset).is_none())
+            && self.transaction(offset).is_none()
+    }
+
+    /// False for a marker, for an aborted record that the group does not get, and before the group began to read.
+    pub(crate) fn is_for(&self, reader: &Reader, offset: Offset) -> bool {
+        let is_hidden = self.is_aborted(offset) && reader.setup.read_committed;
+        offset >= reader.began && !is_hidden && !self.is_marker(offset)
+    }
+}
+
+/// Returns the fate of each offset that belongs to a transaction.
+fn transactions(
+    model: &Model<'_>,
+    partition: &TopicPartition,
+) -> SortedMap<Offset, (Transaction, Offset)> {
+    let batches = model.fates.batches(partition);
+    let mut found = SortedMap::new();
+    for (index, (batch, fate)) in batches.iter().enumerate() {
+        let mut markers =
+            batches[index..].iter().map(|(it, _)| it).filter(|it| it.marker.is_some());
+        let marker = markers.find(|it| it.producer_id == batch.producer_id).map(|it| it.base);
+        let kind = match (batch.marker, fate) {
+            (Some(result), _) => Transaction::Marker(result),
+            (None, Fate::Committed) => Transaction::Committed,
+            (None, Fate::Aborted | Fate::Open) => Transaction::Aborted,
+        };
+        for offset in batch.base.0..=batch.last.0 {
+            found.insert(Offset(offset), (kind, marker.unwrap_or(Offset(i64::MAX))));
+        }
+    }
+    found
+}
+
+/// Returns the offsets of records that are there twice, or after a later one of the same producer.
+fn late(records: &[LoggedRecord]) -> SortedSet<Offset> {
+    let mut highest: SortedMap<&str, u64> = SortedMap::new();
+    let mut late = SortedSet::new();
+    for record in records {
+        let Some(id) = &record.id else { continue };
+        if highest.get(&*id.producer).is_some_and(|highest| *highest >= id.number) {
+            late.insert(record.offset);
+        } else {
+            highest.insert(&id.producer, id.number);
+        }
+    }
+    late
+}
+
+/// For each place of a record that went through a retry topic: all that the group has seen of this piece of work.
+type Forwarded<'m> = SortedMap<(&'m TopicPartition, Offset), Vec<Seen<'m>>>;
+
+fn forwarded<'m>(model: &'m Model<'_>, group: &str) -> Forwarded<'m> {
+    let mut places = SortedMap::new();
+    for work in model.ledgers.works(group).into_values() {
+        let mut records = work.iter().filter_map(|seen| seen.entry.record.as_ref());
+        if records.any(|record| model.ledgers.original(group, record) != record) {
+            places.extend(work.iter().map(|seen| ((seen.partition, seen.offset), work.clone())));
+        }
+    }
+    places
+}
+
+impl<'a> Reader<'a> {
+    fn new(
+        model: &Model<'a>,
+        (group, setup): (&'a str, &'a GroupSetup),
+        records: &Records<'a>,
+        forwarded: &Forwarded<'_>,
+    ) -> Self {
+        let partition = &records.partition;
+        let [mut delivered, mut processed, mut effects] = [(); 3].map(|()| Times::new());
+        let entries = model.ledgers.group(group).and_then(|group| group.get(partition));
+        for (offset, here) in entries.into_iter().flatten() {
+            // Of the records that an offset held, the one in the log at the end counts, or else the last one.
+            let entry = match records.at(*offset) {
+                Some(logged) => {
+                    here.iter().find(|it| it.record.is_none() || it.record == logged.id)
+                }
+                None => here.last(),
+            };
+            let Some(entry) = entry else { continue };
+            let work = match forwarded.get(&(partition, *offset)) {
+                Some(work) => work.iter().map(|seen| seen.entry).collect(),
+                None => vec![entry],
+            };
+            delivered.insert(*offset, entry.delivered.clone());
+            processed.insert(*offset, sorted(work.iter().flat_map(|it| &it.processed)));
+            let shown = sorted(work.iter().flat_map(|it| &it.effects));
+            effects.insert(*offset, completions(model, group, setup, shown));
+        }
+        let differ = effects.values().map(Vec::len).ne(processed.values().map(Vec::len));
+        Reader {
+            group,
+            setup,
+            began: beginning(model, group, setup, partition),
+            owed: SortedSet::new(),
+            is_certain: model.hidden_work(group).is_none() && model.cut_off(group).is_none(),
+            delivered,
+            processed,
+            effects: (setup.effect != EffectKind::None && differ).then_some(effects),
+        }
+    }
+}
+
+fn sorted<'e>(events: impl Iterator<Item = &'e EventId>) -> Vec<EventId> {
+    let mut events: Vec<EventId> = events.copied().collect();
+    events.sort_unstable();
+    events
+}
+
+/// Returns an event for each time that these effects complete a record. A group may need several for that.
+fn completions(
+    model: &Model<'_>,
+    group: &str,
+    setup: &GroupSetup,
+    effects: Vec<EventId>,
+) -> Vec<EventId> {
+    if setup.effects.len() < 2 {
+        return effects;
+    }
+    match (model.repeated_effect(group, &effects), model.missing_effect(group, &effects)) {
+        (Some(twice), _) => twice.to_vec(),
+        (None, None) => effects.last().copied().into_iter().collect(),
+        (None, Some(_)) => Vec::new(),
+    }
+}
+
+/// Returns the positions that the members of a group set in a partition: the event, the offset and the reason.
+fn positions<'m>(
+    model: &'m Model<'_>,
+    group: &'m str,
+    partition: &'m TopicPartition,
+) -> impl Iterator<Item = (EventId, Offset, PositionReason)> {
+    let events = model.positions.get(&(group, partition)).into_iter().flatten();
+    events.filter_map(|event| match event.kind.client()? {
+        ClientEvent::PositionSet { offset, why, .. } => Some((event.id, *offset, *why)),
+        _ => None,
+    })
+}
+
+/// Returns the offset at which a group began to read. A reset to the end does not count for a group, because the group
+/// had to read the records before it. A reader chose its partitions and its start.
+fn beginning(model: &Model<'_>, group: &str, setup: &GroupSetup, of: &TopicPartition) -> Offset {
+    let starts = positions(model, group, of).map(|(_, offset, why)| match why {
+        PositionReason::ResetToLatest if !setup.reader => Offset(0),
+        _ => offset,
+    });
+    starts.min().unwrap_or_default()
+}
+
+/// Returns the event after which a group could not process a record any more: a member began to read after it, or it was
+/// deleted. [`END`] if there is none.
+pub(super) fn passed(
+    model: &Model<'_>,
+    group: &str,
+    of: &TopicPartition,
+    record: Offset,
+) -> EventId {
+    let skip = positions(model, group, of).find(|(_, offset, _)| *offset > record);
+    let expiry = model.incarnations.last(of).expiry_of(record);
+    skip.map_or(END, |(event, ..)| event).min(expiry.unwrap_or(END))
+}
