@@ -37,9 +37,19 @@ fn the_tools_for_groups_print_what_they_do_with_kafka() {
 
 #[test]
 fn a_trial_judges_real_members_of_the_new_protocol() {
+    run_fixture("member.scenario.toml", "1..=2");
+}
+
+#[test]
+fn a_trial_follows_several_effects_and_a_retry_topic() {
+    run_fixture("effects.scenario.toml", "1..=1");
+}
+
+/// Runs a scenario whose program needs librdkafka, and checks its expectations.
+fn run_fixture(file: &str, seeds: &str) {
     let Some(python) = or_skip("librdkafka", environment::python()) else { return };
     let path = format!("{}:{}", python.parent().unwrap().display(), std::env::var("PATH").unwrap());
     let mut trial = std::process::Command::new(env!("CARGO_BIN_EXE_retrial"));
-    trial.args(["run", "member.scenario.toml", "--seeds", "1..=2"]).env("PATH", path);
+    trial.args(["run", file, "--seeds", seeds]).env("PATH", path);
     program::run(trial.current_dir(sources().join("../fixtures/programs"))).unwrap();
 }

@@ -44,10 +44,36 @@ pub(crate) fn strings(bytes: &[u8]) -> Vec<(&'static str, &str)> {
     found
 }
 
+/// Returns the integers that can be read without a schema, each with a name for its position: the whole value as Kafka's
+/// serializers write it (without a name), the fields of Protobuf, or else the first field of Avro.
+pub(crate) fn integers(bytes: &[u8]) -> Vec<(String, i64)> {
+    if matches!(bytes, [0, _, _, _] | [0, 0, 0, 0, 0, _, _, _]) {
+        return vec![(
+            String::new(),
+            bytes.iter().fold(0, |number, byte| number << 8 | i64::from(*byte)),
+        )];
+    }
+    if let Some(fields) = protobuf_numbers(bytes).filter(|fields| !fields.is_empty()) {
+        return fields
+            .into_iter()
+            .map(|(field, number)| (format!("#{field}"), number.cast_signed()))
+            .collect();
+    }
+    let first = bytes
+        .get(FRAME..)
+        .filter(|_| bytes.starts_with(&[0]))
+        .and_then(|mut rest| varint(&mut rest));
+    first
+        .map(|zigzag| ("#".to_owned(), (zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed()))
+        .into_iter()
+        .collect()
+}
+
 /// Returns the integers at the top level of a Protobuf message with their field numbers; `None` for other bytes.
-pub(crate) fn protobuf_numbers(bytes: &[u8]) -> Option<Vec<(u64, u64)>> {
-    // The framing ends with the index of the message in its schema.
-    let mut rest = if bytes.first() == Some(&0) { bytes.get(FRAME + 1..)? } else { bytes };
+fn protobuf_numbers(bytes: &[u8]) -> Option<Vec<(u64, u64)>> {
+    // The framing ends with the index of the message in its schema, which is 0 for the first.
+    let mut rest =
+        if bytes.starts_with(&[0]) { bytes.get(FRAME..)?.strip_prefix(&[0])? } else { bytes };
     let mut numbers = Vec::new();
     while !rest.is_empty() {
         let tag = varint(&mut rest).filter(|tag| tag >> 3 != 0)?;

@@ -129,7 +129,26 @@ impl Catalog {
 
     pub fn words_of(&self, work: Work) -> Vec<Word> {
         let [key, value] = &self.contents[work];
-        [words(key, Some(KEY)), words(value, None), binary_numbers(value)].concat()
+        [
+            words(key, Some(KEY)),
+            words(value, None),
+            binary_numbers(key, Some(KEY)),
+            binary_numbers(value, None),
+        ]
+        .concat()
+    }
+
+    /// True if the text is in the record's key or value.
+    pub fn contains(&self, work: Work, text: &str) -> bool {
+        self.contents[work].iter().any(|content| String::from_utf8_lossy(content).contains(text))
+    }
+
+    /// True if the effect has a code that is in a field in which two records are equal, such as a customer's number.
+    pub fn has_shared_code(&self, mention: &Mention) -> bool {
+        let words = mention.words().into_iter().filter(|word| word.kind == Kind::Code);
+        words
+            .flat_map(|word| self.entries(&word.text))
+            .any(|it| !self.fields[it.field].is_unique(Kind::Code))
     }
 
     pub fn entries(&self, word: &str) -> &[Entry] {

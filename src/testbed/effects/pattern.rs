@@ -1,9 +1,12 @@
 //! Matches lines and calls with the patterns of a scenario.
 
+use std::collections::BTreeSet;
+
 use regex::Regex;
 use retrial_types::Offset;
 
-use crate::words::{KEY, Word, words};
+use crate::binary::is_binary;
+use crate::words::{KEY, Kind, Word, is_joiner, kind, words};
 
 /// The placeholders and their expressions.
 const PLACEHOLDERS: [(&str, &str); 8] = [
@@ -66,6 +69,25 @@ impl Mention {
         has_list && self.place.is_none() && self.words().is_empty()
     }
 
+    /// Returns the plain words outside of objects, such as `failed` in `order-3 failed`.
+    pub fn prose(&self) -> BTreeSet<String> {
+        let mut depth = 0_usize;
+        let texts = self.texts.iter().map(|text| String::from_utf8_lossy(text));
+        // Printed bytes are no prose.
+        let texts: Vec<_> =
+            texts.filter(|text| !is_binary(text.as_bytes()) && !text.contains("\\x")).collect();
+        let text = texts.join(" ");
+        let is_between = |letter: char| {
+            depth = (depth + usize::from(letter == '{')).saturating_sub(usize::from(letter == '}'));
+            depth > 0 || !(letter.is_alphanumeric() || is_joiner(letter))
+        };
+        let words = text.split(is_between).map(|word| word.trim_matches(is_joiner));
+        words
+            .filter(|word| !word.is_empty() && kind(word) == Kind::Plain)
+            .map(str::to_owned)
+            .collect()
+    }
+
     /// True if it gives only the ends of a batch: `order-3..order-7`.
     pub fn has_range(&self) -> bool {
         let is_range = |it: &[u8]| {
@@ -79,6 +101,8 @@ impl Mention {
 pub(crate) struct Pattern {
     whole: Regex,
     anywhere: Regex,
+    /// The number of characters outside of placeholders.
+    pub length: usize,
     /// The text before the first placeholder.
     start: String,
     /// The placeholder of each capture.
@@ -99,6 +123,7 @@ impl Pattern {
     fn new(text: &str, any: &str) -> Result<Self, regex::Error> {
         let mut expression = String::new();
         let mut names = Vec::new();
+        let mut length = 0;
         let mut rest = text;
         while let Some(letter) = rest.chars().next() {
             let placeholder = PLACEHOLDERS.iter().find_map(|(name, meaning)| {
@@ -113,6 +138,7 @@ impl Pattern {
                 rest = after;
             } else {
                 expression += &regex::escape(letter.encode_utf8(&mut [0; 4]));
+                length += 1;
                 rest = &rest[letter.len_utf8()..];
             }
         }
@@ -120,6 +146,7 @@ impl Pattern {
             whole: Regex::new(&format!("^{expression}$"))?,
             anywhere: Regex::new(&expression)?,
             start: text.split('{').next().unwrap_or_default().to_owned(),
+            length,
             names,
         })
     }

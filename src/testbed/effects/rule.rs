@@ -179,7 +179,7 @@ impl Lookup<'_> {
         let is_meant = if same.is_empty() || (is_declared && !same.contains(&entry.field)) {
             let says_id = is_declared
                 || topic.id_names.iter().any(|name| is_named(name))
-                || (is_list && label.is_empty());
+                || (is_list && word.path.is_empty());
             let field = &self.catalog.fields[entry.field];
             says_id && (ids.contains(&entry.field) || (ids.is_empty() && topic.is_usual(field)))
         } else {

@@ -140,6 +140,8 @@ fn a_number_that_may_be_something_else_is_never_attributed() {
             ("3 2", UNKNOWN),
             ("order 3 and 4", UNKNOWN),
             ("ids=3,4", UNKNOWN),
+            ("id=3 4 items", UNKNOWN),
+            ("id=3, 4 items", UNKNOWN),
             ("[3, 1999]", UNKNOWN),
             (r#"{"total": 3}"#, UNKNOWN),
             (r#"{"quantity": 2}"#, UNKNOWN),
@@ -210,6 +212,9 @@ fn an_effect_covers_a_batch_if_its_ids_stand_side_by_side() {
         &[
             ("order-1 order-2, order-4", "1 2 4"),
             ("['order-1', 'order-2'] for customer-1", "1 2"),
+            ("orders: order-1, order-2", "1 2"),
+            ("the batch order-1, order-2", "1 2"),
+            (r#"{"order-1": 5, "order-2": 7}"#, "1 2"),
             ("orders-0@1 orders-0@2", "1 2"),
             ("[]", ""),
             ("order-2 after order-1", UNKNOWN),
@@ -245,13 +250,16 @@ fn the_scenario_can_name_the_field() {
 fn ids_are_found_in_binary_values() {
     type Encode = fn(u8) -> Vec<u8>;
     // The bytes around each id are letters and digits.
-    let table: [(Encode, &str); 5] = [
+    let table: [(Encode, &str); 8] = [
         (|i| [&b"\0\0\0\0\x01\x0eorder-"[..], &[b'0' + i], b"0"].concat(), "order-3"),
         (|i| [&b"\x0a\x07order-"[..], &[b'0' + i], b"8\x02"].concat(), "order-3"),
         (
             |i| format!("H0000000{i}-0000-4000-8000-00000000000aa").into_bytes(),
             "00000003-0000-4000-8000-00000000000a",
         ),
+        (|i| vec![0, 0, 0, 0, 1, 2 * i, 4], "3"),
+        (|i| vec![0, 0, 0, 0, 1, 0, 0x10, 2, 0x18, i], "3"),
+        (|i| u64::from(i).to_be_bytes().to_vec(), "3"),
         (|i| vec![0x08, i, 0x10, 2], "3"),
         (|i| [&b"\xff\xfeorder-"[..], &[b'0' + i], b"\xff"].concat(), r"b'\xff\xfeorder-3\xff'"),
     ];
@@ -334,6 +342,30 @@ fn a_pattern_matches_the_whole_line() {
     let mut group =
         Group::with(&[line("[{topic}/{partition}] {offset}"), line("at {offset}")], "", "same");
     assert_eq!([group.print("[orders/0] 8"), group.print("at 9")], ["8", "9"]);
+}
+
+#[test]
+fn a_line_with_other_words_than_the_rest_may_be_no_success() {
+    let mut group = Group::with(&[line("charged {record}")], "", "order-{i}");
+    assert_eq!(group.print("charged order-1 for 5 EUR"), "1");
+    assert_eq!(group.print("charged order-2 for 7 EUR"), "2");
+    assert_eq!(group.print("charged order-3 for 7 EUR failed: timeout"), "unknown 3");
+    let mut group = Group::new(&[line("charged {record}")], &["orders"]);
+    for (number, value) in [(0, "order-0 gift"), (1, "order-1")] {
+        group.receive(number, "", value.as_bytes());
+        assert_eq!(group.print(&format!("charged {value}")), number.to_string());
+    }
+}
+
+#[test]
+fn a_line_counts_for_the_longest_pattern_that_it_matches() {
+    let mut group = Group::with(
+        &[line("charged {record} too late"), line("charged {record}")],
+        "",
+        "order-{i}",
+    );
+    let events = group.0.printed(&member(1), "charged order-1 too late");
+    assert!(matches!(events[..], [_, ProgramEvent::Observed { effect: 0, .. }]), "{events:?}");
 }
 
 #[test]

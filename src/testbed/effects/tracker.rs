@@ -17,8 +17,7 @@ use crate::words::name;
 /// The most characters of an effect that a message quotes.
 const QUOTED: usize = 120;
 
-const REMEDY: &str = "Put {uuid} into the record's value and into the effect, or name the field with the id (`id`), or let \
-                      the pattern single it out ({record}, {records}, {*})";
+const UNIQUE_ID: &str = "Put {uuid} into the record's value and into the effect";
 
 /// A request to a service.
 #[derive(Clone, Copy, Debug)]
@@ -45,6 +44,8 @@ struct Effect {
     /// `plan.id` in the form of a field's name.
     id: Option<String>,
     has_matched: bool,
+    /// The words that its first line had beside the record's, and that line's text.
+    prose: Option<(BTreeSet<String>, String)>,
     /// The first line or call that matched only in part.
     near_miss: Option<(NodeName, String)>,
 }
@@ -199,7 +200,7 @@ impl Tracker {
             Err(doubt) if is_read => {
                 let what =
                     format!("the record `{}` that the program sent to {topic}", quoted(&mention));
-                self.doubt(None, format!("{what} {}", explained(doubt)))
+                self.doubt(None, format!("{what} {}", self.explain(doubt, &mention)))
             }
             Err(_) => Vec::new(),
         }
@@ -207,25 +208,29 @@ impl Tracker {
 
     /// Notes a whole line that a process has printed.
     pub fn printed(&mut self, by: &Process, line: &str) -> Vec<ProgramEvent> {
-        let mut events = Vec::new();
-        for number in 0..self.effects.len() {
-            let effect = &mut self.effects[number];
-            let Source::Line(pattern) = &effect.source else { continue };
-            match pattern.read(line.trim()) {
-                Some(_) if pattern.begins_twice(line.trim()) => {
-                    events.extend(self.torn(number, line))
-                }
-                Some(mention) => events.extend(self.observe(by, number, mention, None)),
-                None if pattern.matches_part(line) => effect.missed(by, line),
-                None => {}
-            }
+        let line = line.trim();
+        let patterns =
+            self.effects.iter().enumerate().filter_map(|(number, it)| Some((number, it.line()?)));
+        let matches =
+            patterns.filter_map(|(number, pattern)| Some((number, pattern, pattern.read(line)?)));
+        let Some((effect, pattern, mention)) = matches.max_by_key(|(_, pattern, _)| pattern.length)
+        else {
+            let partly = self
+                .effects
+                .iter_mut()
+                .filter(|it| it.line().is_some_and(|it| it.matches_part(line)));
+            partly.for_each(|effect| effect.missed(by, line));
+            return Vec::new();
+        };
+        if pattern.begins_twice(line) {
+            return self.torn(effect, line);
         }
-        events
+        self.observe(by, effect, mention, None)
     }
 
     /// Notes the beginning of a line that a process never ended, because it was killed or the trial ended.
     pub fn cut_off(&mut self, line: &str) -> Vec<ProgramEvent> {
-        let matches = |effect: &Effect| matches!(&effect.source, Source::Line(it) if it.may_go_on(line.trim()));
+        let matches = |effect: &Effect| effect.line().is_some_and(|it| it.may_go_on(line.trim()));
         self.effects
             .iter()
             .position(matches)
@@ -273,7 +278,7 @@ impl Tracker {
             (0..self.effects.len()).filter_map(|effect| self.of_repeating_field(effect));
         for it in changed.chain(repeating) {
             let reason =
-                format!("`{}` fits several records of the group. {REMEDY}", quoted(&it.mention));
+                format!("`{}` fits several records of the group. {UNIQUE_ID}", quoted(&it.mention));
             doubts.push((it.effect, it.machine.clone(), reason));
         }
         let events = doubts.into_iter().filter_map(|(effect, machine, reason)| {
@@ -388,13 +393,16 @@ impl Tracker {
             Err(_) if mention.is_empty_batch() => return Vec::new(),
             Err(doubt) => {
                 let visible = &self.effects[effect].plan.visible;
-                let reason =
-                    format!("`{}` in the effect {visible} {}", quoted(&mention), explained(doubt));
+                let reason = format!(
+                    "`{}` in the effect {visible} {}",
+                    quoted(&mention),
+                    self.explain(doubt, &mention)
+                );
                 return self.doubt(Some(effect), reason);
             }
         };
         self.attributions.extend(attribution);
-        let mut events = Vec::new();
+        let mut events = self.compare_prose(effect, &mention, &named);
         for (work, of) in named {
             self.receipts.show(by, work, &of, effect);
             let Delivery { partition, offset, record } = of.clone();
@@ -409,6 +417,32 @@ impl Tracker {
             }
         }
         events
+    }
+
+    /// Doubts a line that says something else than the first one did: `charged order-3 failed` after `charged order-2`.
+    fn compare_prose(
+        &mut self,
+        effect: usize,
+        mention: &Mention,
+        named: &[(Work, Delivery)],
+    ) -> Vec<ProgramEvent> {
+        if self.effects[effect].line().is_none() || mention.is_list {
+            return Vec::new();
+        }
+        let mut prose = mention.prose();
+        prose.retain(|word| !named.iter().any(|(work, _)| self.catalog.contains(*work, word)));
+        let Effect { plan, prose: first, .. } = &mut self.effects[effect];
+        let (usual, first) = first.get_or_insert_with(|| (prose.clone(), quoted(mention)));
+        if *usual == prose {
+            return Vec::new();
+        }
+        let reason = format!(
+            "`{first}` and `{}` in the effect {} have different words, so one may not mean that the work is done. Write \
+             the words of a success into the pattern, and {{*}} for those that do not matter",
+            quoted(mention),
+            plan.visible
+        );
+        self.doubt(Some(effect), reason)
     }
 
     /// Counts an effect. Returns true if it is an alternative, or if the record now has all required effects once more.
@@ -433,6 +467,23 @@ impl Tracker {
             events.push(ProgramEvent::Forwarded { of: of.clone(), copy: copy.clone() });
         }
         events
+    }
+
+    fn explain(&self, doubt: Doubt, mention: &Mention) -> String {
+        match doubt {
+            Doubt::NoRecord if self.catalog.has_shared_code(mention) => {
+                format!("fits several records. {UNIQUE_ID}")
+            }
+            Doubt::NoRecord => format!(
+                "has no id of a record that the program received from its `topics`. {UNIQUE_ID}, or name the id's field \
+                 with the key `id`"
+            ),
+            Doubt::Ambiguous => format!(
+                "can be read in several ways. Single out the id with {{*}} in the pattern or with the key `id`; for a list \
+                 of ids write {{records}}. If records have the same id: {}",
+                UNIQUE_ID.to_lowercase()
+            ),
+        }
     }
 
     fn torn(&mut self, effect: usize, line: &str) -> Vec<ProgramEvent> {
@@ -468,23 +519,24 @@ impl Effect {
             }
         };
         let id = plan.id.as_deref().and_then(|id| id.rsplit('.').next()).map(name);
-        Ok(Effect { plan: plan.clone(), source, id, has_matched: false, near_miss: None })
+        Ok(Effect {
+            plan: plan.clone(),
+            source,
+            id,
+            has_matched: false,
+            prose: None,
+            near_miss: None,
+        })
+    }
+
+    fn line(&self) -> Option<&Pattern> {
+        if let Source::Line(pattern) = &self.source { Some(pattern) } else { None }
     }
 
     fn missed(&mut self, by: &Process, text: &str) {
         self.near_miss
             .get_or_insert_with(|| (by.machine.clone(), text.chars().take(QUOTED).collect()));
     }
-}
-
-fn explained(doubt: Doubt) -> String {
-    let what = match doubt {
-        Doubt::NoRecord => {
-            "has no id of a received record: a field that is different in each record of the group's `topics`"
-        }
-        Doubt::Ambiguous => "can be read in several ways",
-    };
-    format!("{what}. {REMEDY}")
 }
 
 fn quoted(mention: &Mention) -> String {

@@ -7,7 +7,7 @@ use std::{iter::Peekable, sync::LazyLock};
 
 use regex::bytes::{Captures, Regex};
 
-use crate::binary::{is_binary, protobuf_numbers, strings};
+use crate::binary::{integers, is_binary, strings};
 
 /// The name of the field that a record's key is.
 pub(crate) const KEY: &str = "key";
@@ -44,8 +44,12 @@ pub(crate) struct Word {
 }
 
 impl Word {
-    /// Returns the names under which the word stands. In prose, a word stands under the one before it.
+    /// Returns the names under which the word stands. In prose, a word stands under the one before it; the
+    /// second number in `id=3 4` stands under none.
     pub fn label(&self) -> Vec<String> {
+        if !self.is_first && !self.is_adjacent {
+            return Vec::new();
+        }
         let mut label = self.path.clone();
         label.extend(self.after.clone().filter(|_| self.is_adjacent));
         label
@@ -118,13 +122,14 @@ pub(crate) fn words(bytes: &[u8], field: Option<&str>) -> Vec<Word> {
     all
 }
 
-/// Returns the integers of a Protobuf value. They serve only for records: the fields of an effect have another schema.
-pub(crate) fn binary_numbers(value: &[u8]) -> Vec<Word> {
-    let numbers = Some(value).filter(|value| is_binary(value)).and_then(protobuf_numbers);
-    let numbers = numbers.into_iter().flatten();
-    numbers
-        .flat_map(|(field, number)| read(&number.to_string(), vec![format!("#{field}")]))
-        .collect()
+/// Returns the integers in a record's binary key or value. They do not serve for effects, whose schema is another one.
+pub(crate) fn binary_numbers(bytes: &[u8], field: Option<&str>) -> Vec<Word> {
+    let numbers = if is_binary(bytes) { integers(bytes) } else { Vec::new() };
+    let words = numbers.into_iter().flat_map(|(name, number)| {
+        let path = field.into_iter().chain((!name.is_empty()).then_some(&*name));
+        read(&number.to_string(), path.map(str::to_owned).collect())
+    });
+    words.collect()
 }
 
 /// Replaces the escapes of JSON and of printed bytes, which would join the next word: `\n`, `\u00e9`, `\x07`.
@@ -226,49 +231,69 @@ fn takes_separator<'t>(tokens: &mut Peekable<impl Iterator<Item = Token<'t>>>, w
 fn read(text: &str, path: Vec<String>) -> Vec<Word> {
     let mut scope = Scope { path, is_list: false };
     let mut outer = Vec::new();
-    // The name of the current field, and whether it has a word already.
-    let mut field: Option<String> = None;
-    let mut in_field = false;
-    let mut all: Vec<Word> = Vec::new();
+    let mut run = Run::default();
+    let mut all = Vec::new();
     let mut tokens = tokens(text).into_iter().peekable();
     while let Some(token) = tokens.next() {
-        let path = || scope.path.iter().chain(&field).cloned().collect();
         match token {
-            Token::Word(text) => {
-                let is_name = takes_separator(&mut tokens, text);
-                let before = all.last().filter(|_| in_field);
+            Token::Word(text) if takes_separator(&mut tokens, text) => {
                 // A name with a digit may be an id as well: {"order-3": 5}.
-                if !is_name || kind(text) == Kind::Code {
-                    let plain = before.filter(|it| it.kind == Kind::Plain && it.text != "and");
-                    let inherited = before.and_then(|it| it.after.clone());
-                    all.push(Word {
-                        text: text.to_owned(),
-                        kind: kind(text),
-                        path: path(),
-                        is_first: before.is_none(),
-                        is_in_list: scope.is_list && field.is_none(),
-                        after: plain.map(|it| name(&it.text)).or(inherited),
-                        is_adjacent: plain.is_some(),
-                    });
-                }
-                in_field = !is_name;
-                if is_name {
-                    field = Some(name(text));
-                }
+                all.extend((kind(text) == Kind::Code).then(|| Run::default().next(text, &scope)));
+                run = Run { field: Some(name(text)), ..Run::default() };
             }
+            Token::Word(text) => all.push(run.next(text, &scope)),
             Token::Sign('"' | '\'' | ':' | '=') => {}
+            // A list without brackets goes on under its name: `orders: order-1, order-2`.
+            Token::Sign(',') => {
+                run.has_word &= run.field.is_some();
+                run.plain = None;
+            }
             Token::Sign(sign) => {
                 if matches!(sign, '[' | '{') && outer.len() < DEEPEST {
-                    let inner = Scope { path: path(), is_list: sign == '[' };
+                    let inner = Scope { path: run.path(&scope), is_list: sign == '[' };
                     outer.push(std::mem::replace(&mut scope, inner));
                 } else if matches!(sign, ']' | '}')
                     && let Some(enclosing) = outer.pop()
                 {
                     scope = enclosing;
                 }
-                (field, in_field) = (None, false);
+                run = Run::default();
             }
         }
     }
     all
+}
+
+/// The words since the last name or bracket.
+#[derive(Default)]
+struct Run {
+    field: Option<String>,
+    has_word: bool,
+    /// The last word, if it is a plain one.
+    plain: Option<String>,
+    /// The last plain word that another word followed.
+    after: Option<String>,
+}
+
+impl Run {
+    fn path(&self, scope: &Scope) -> Vec<String> {
+        scope.path.iter().chain(&self.field).cloned().collect()
+    }
+
+    fn next(&mut self, text: &str, scope: &Scope) -> Word {
+        let is_adjacent = self.plain.is_some();
+        self.after = self.plain.take().or(self.after.take());
+        let word = Word {
+            text: text.to_owned(),
+            kind: kind(text),
+            path: self.path(scope),
+            is_first: !self.has_word,
+            is_in_list: scope.is_list && self.field.is_none(),
+            after: self.after.clone(),
+            is_adjacent,
+        };
+        self.has_word = true;
+        self.plain = (word.kind == Kind::Plain && text != "and").then(|| name(text));
+        word
+    }
 }

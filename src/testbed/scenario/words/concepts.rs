@@ -60,5 +60,4 @@ words! {
     PROGRAM_ERRORS
     "ProgramFailed": "A real program ended with an error or by a signal, or broke a limit. The message has its last lines on standard error."
     "NoAnswer": "A real program called a service, and the connection ended without an answer."
-    "UntracedEffect": "An effect of a real program names no record that it has received, or several. Guarantees about its work are then unknown. See effect."
 }

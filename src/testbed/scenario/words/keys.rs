@@ -25,7 +25,8 @@ const INLINE: [(&str, &str, &str, &str); 12] = [
         "A line that the program prints, on either stream. The pattern must match the whole line. {record} is text that \
          names the record, {records} a list of ids, and {*} any other text, such as a logger's prefix: \
          \"{*} INFO charged {record}\". {key} and {value} are the record's key and value; {topic}, {partition} and \
-         {offset} are the parts of its place.",
+         {offset} are the parts of its place. Other words in {record} must be the same in each line, or the verdicts \
+         are unknown: they may say that the work failed. A line that matches several patterns counts for the longest.",
     ),
     ("topic", "effect", "effect = { topic = \"mails\" }", "The topic that the program writes to."),
     (
@@ -213,7 +214,9 @@ fn is_nullable(schema: &Value) -> bool {
 }
 
 fn text(schema: &Value, key: &str) -> Option<String> {
-    schema[key].as_str().map(|text| text.replace('\n', " "))
+    schema[key].as_str().map(|text| {
+        text.split("\n\n").map(|it| it.replace('\n', " ")).collect::<Vec<_>>().join("\n\n    ")
+    })
 }
 
 fn choices(schema: &Value) -> Option<Vec<&str>> {
