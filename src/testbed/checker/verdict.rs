@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use retrial_guarantees::Unknown;
-use retrial_history::{ClientEvent, ProgramEvent, TrialEvent};
+use retrial_history::{ProgramEvent, TrialEvent};
 use retrial_invariants::{Violation, ranges};
 use retrial_model::{HiddenWork, NoEnd};
 use retrial_plan::{Cause, Exemption, Guarantee, RecordAt};
@@ -201,11 +201,8 @@ pub(crate) fn said_hidden(group: &str, hidden: HiddenWork<'_>) -> String {
                 "the program of {group} does not show its work. Say with `effect` how to see it"
             )
         }
-        HiddenWork::Uncertain(event) => match (event.kind.program(), event.kind.client()) {
-            (Some(ProgramEvent::Uncertain { reason, .. }), _) => reason.to_string(),
-            (_, Some(ClientEvent::Error { message, .. })) => {
-                format!("{message}. See `retrial explain effect`")
-            }
+        HiddenWork::Uncertain(event) => match event.kind.program() {
+            Some(ProgramEvent::Uncertain { reason, .. }) => reason.to_string(),
             _ => unreachable!("the model keeps only such events"),
         },
         HiddenWork::NothingMatched => format!(

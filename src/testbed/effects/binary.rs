@@ -8,8 +8,8 @@ const FRAME: usize = 5;
 
 /// True unless the bytes are text.
 pub(crate) fn is_binary(bytes: &[u8]) -> bool {
-    let is_control = |byte: &u8| byte.is_ascii_control() && !b"\t\r\n\x1b".contains(byte);
-    str::from_utf8(bytes).is_err() || bytes.iter().any(is_control)
+    str::from_utf8(bytes).is_err()
+        || bytes.iter().any(|byte: &u8| byte.is_ascii_control() && !b"\t\r\n\x1b".contains(byte))
 }
 
 /// Returns the strings of a binary value, each with the name of its encoding.

@@ -90,10 +90,11 @@ impl Mention {
 
     /// True if it gives only the ends of a batch: `order-3..order-7`.
     pub fn has_range(&self) -> bool {
-        let is_range = |it: &[u8]| {
-            it[0].is_ascii_digit() && &it[1..3] == b".." && it[3].is_ascii_alphanumeric()
-        };
-        self.texts.iter().any(|text| text.windows(4).any(is_range))
+        self.texts.iter().any(|text| {
+            text.windows(4).any(|it: &[u8]| {
+                it[0].is_ascii_digit() && &it[1..3] == b".." && it[3].is_ascii_alphanumeric()
+            })
+        })
     }
 }
 
@@ -155,7 +156,9 @@ impl Pattern {
     pub fn read(&self, text: &str) -> Option<Mention> {
         let found = self.whole.captures(text)?;
         let mut mention = Mention::default();
-        let (mut topic, mut partition, mut offset) = (None, None, None);
+        let mut topic = None;
+        let mut partition = None;
+        let mut offset = None;
         for (name, text) in self.names.iter().zip(found.iter().skip(1)) {
             let text = text?.as_str();
             match *name {

@@ -157,11 +157,12 @@ impl Receipts {
     }
 
     fn at_place(&self, by: &Process, place: &Place) -> impl Iterator<Item = (Work, Delivery)> {
-        let fits = |(_, Delivery { partition, .. }): &&(Work, Delivery)| {
-            place.topic.as_ref().is_none_or(|topic| topic == partition.topic.as_str())
-                && place.partition.is_none_or(|number| number == partition.partition)
-        };
-        self.at(by, place.offset).filter(fits).cloned()
+        self.at(by, place.offset)
+            .filter(|(_, Delivery { partition, .. }): &&(Work, Delivery)| {
+                place.topic.as_ref().is_none_or(|topic| topic == partition.topic.as_str())
+                    && place.partition.is_none_or(|number| number == partition.partition)
+            })
+            .cloned()
     }
 
     fn held(&self, machine: &NodeName, work: Work) -> Option<&Held> {

@@ -266,7 +266,8 @@ impl Lookup<'_> {
                 .entries(&word.text)
                 .filter(|it| self.is_unique(it.field, word) && self.may_be_id(*it))
             {
-                let (topic, field) = (self.topic(entry), &self.catalog.fields[entry.field]);
+                let topic = self.topic(entry);
+                let field = &self.catalog.fields[entry.field];
                 let ids = self.id_fields(topic);
                 if ids.contains(&entry.field)
                     || field.is_key()
@@ -278,8 +279,9 @@ impl Lookup<'_> {
         }
         let work = works.pop_first().ok_or(Doubt::NoRecord)?;
         let own = if words.len() > 1 { self.catalog.words_of(work) } else { words.to_vec() };
-        let is_own = |word: &Word| own.iter().any(|it| it.text == word.text);
-        if !works.is_empty() || !words.iter().all(is_own) {
+        if !works.is_empty()
+            || !words.iter().all(|word: &Word| own.iter().any(|it| it.text == word.text))
+        {
             return Err(Doubt::Ambiguous);
         }
         Ok(Named::from([(work, 1)]))

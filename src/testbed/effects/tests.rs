@@ -219,6 +219,8 @@ fn an_effect_covers_a_batch_if_its_ids_stand_side_by_side() {
             ("[]", ""),
             ("order-2 after order-1", UNKNOWN),
             ("order-2 for customer-1", UNKNOWN),
+            ("order-1 at orders-0@1", "1"),
+            ("order-1 up to orders-0@2", UNKNOWN),
             ("order-1..order-4", UNKNOWN),
             ("order-1 order-1", UNKNOWN),
         ],

@@ -132,8 +132,8 @@ impl Tracker {
         key: &[u8],
         value: &[u8],
     ) -> Vec<ProgramEvent> {
-        let placed = || Identity::Placed(delivery.partition.clone(), delivery.offset.0);
-        let identity = delivery.record.as_ref().map_or_else(placed, Identity::from);
+        let placed = Identity::Placed(delivery.partition.clone(), delivery.offset.0);
+        let identity = delivery.record.as_ref().map_or(placed, Identity::from);
         let topic = &delivery.partition.topic.0;
         let Some(output) = delivery.record.as_ref().and_then(|it| self.outputs.get(it)) else {
             if self.topics.iter().any(|own| **own == **topic) {
@@ -230,10 +230,9 @@ impl Tracker {
 
     /// Notes the beginning of a line that a process never ended, because it was killed or the trial ended.
     pub fn cut_off(&mut self, line: &str) -> Vec<ProgramEvent> {
-        let matches = |effect: &Effect| effect.line().is_some_and(|it| it.may_go_on(line.trim()));
         self.effects
             .iter()
-            .position(matches)
+            .position(|effect: &Effect| effect.line().is_some_and(|it| it.may_go_on(line.trim())))
             .map(|effect| self.torn(effect, line))
             .unwrap_or_default()
     }
@@ -349,16 +348,21 @@ impl Tracker {
         effect: Option<usize>,
         mention: &Mention,
     ) -> Result<Identified, Doubt> {
-        let is_value = |text: &Vec<u8>| self.catalog.with_value(text).is_some();
-        if mention.has_range() && !mention.texts.iter().any(is_value) {
+        if mention.has_range()
+            && !mention.texts.iter().any(|text: &Vec<u8>| self.catalog.with_value(text).is_some())
+        {
             return Err(Doubt::Ambiguous);
         }
         let placed = self.receipts.at_places(by, mention)?;
-        if !placed.is_empty() {
-            return Ok((placed, None));
-        }
         let time = self.receipts.time();
-        let named = self.look_up(&by.machine, time, effect, mention)?;
+        let named = self.look_up(&by.machine, time, effect, mention);
+        if !placed.is_empty() {
+            // The place may be another record's: `order-3, committed orders-0@4`.
+            let mut others = named.iter().flat_map(Named::keys);
+            let agrees = others.all(|work| placed.iter().any(|(placed, _)| placed == work));
+            return if agrees { Ok((placed, None)) } else { Err(Doubt::Ambiguous) };
+        }
+        let named = named?;
         let mut of = Vec::new();
         for (work, times) in &named {
             let deliveries = self.receipts.next_of(by, *work, effect);

@@ -165,11 +165,11 @@ enum Token<'t> {
 }
 
 fn is_uuid(text: &str) -> bool {
-    let fits = |(at, byte): (usize, u8)| match at {
-        8 | 13 | 18 | 23 => byte == b'-',
-        _ => byte.is_ascii_hexdigit(),
-    };
-    text.len() == UUID_LENGTH && text.bytes().enumerate().all(fits)
+    text.len() == UUID_LENGTH
+        && text.bytes().enumerate().all(|(at, byte): (usize, u8)| match at {
+            8 | 13 | 18 | 23 => byte == b'-',
+            _ => byte.is_ascii_hexdigit(),
+        })
 }
 
 /// Returns the words, and the punctuation that gives them a structure. A UUID is a word wherever it stands.

@@ -20,9 +20,7 @@ pub use end::{FinalEvent, TransactionalBatch};
 pub use event::{Event, EventId, EventKind};
 pub use fault::FaultKind;
 pub use message::Message;
-pub use program::{
-    Delivery, NO_ANSWER, PROGRAM_FAILED, ProgramEvent, UNTRACED_EFFECT, Uncertainty,
-};
+pub use program::{Delivery, NO_ANSWER, PROGRAM_FAILED, ProgramEvent, Uncertainty};
 pub use record::{LoggedRecord, RecordId};
 pub use recorder::{History, Recorder, Watcher};
 pub use retrial_events::{

@@ -14,9 +14,6 @@ pub const PROGRAM_FAILED: &str = "ProgramFailed";
 /// The error of a program that got no answer from a service to its call.
 pub const NO_ANSWER: &str = "NoAnswer";
 
-/// The error of a program whose effect cannot be traced to one record.
-pub const UNTRACED_EFFECT: &str = "UntracedEffect";
-
 /// A record as a poll returned it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[allow(missing_docs)]

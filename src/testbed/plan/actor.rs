@@ -287,11 +287,13 @@ pub struct GroupPlan {
     ///
     /// An effect names the received records whose id it contains. An id is the record's place (orders-0@17), its whole
     /// value, or a field of its key or value that is different in each record of the topic. Fields are the values in
-    /// JSON, the words of other text, and the strings in binary values. An id with letters and digits, like order-3 or a
-    /// UUID, counts anywhere. A number or a plain word could be anything, so it counts only if it stands alone or under
-    /// the id's name ({"id": 3}, order_id=3, "ids": [3, 4]). An effect with several ids covers a batch. If an effect
-    /// names no record, or can be read in two ways, the verdicts about the group's work are unknown: put {uuid} into the
-    /// value and into the effect, or name the field with the key `id`.
+    /// JSON, the words of other text, and the strings and integers that binary values show without a schema. An id with
+    /// letters and digits, like order-3 or a UUID, counts anywhere. A number or a plain word could be anything, so it
+    /// counts only if it stands alone or under the id's name ({"id": 3}, order_id=3, "ids": [3, 4]); if the records have a
+    /// field named `id` or after their topic, no other number counts. Several ids side by side are a batch.
+    ///
+    /// If an effect names no record, or can be read in two ways, the verdicts about the group's work are unknown. Then put
+    /// {uuid} into the value and into the effect, or name the field with the key `id`.
     #[serde(default, skip_serializing_if = "Effects::is_empty")]
     pub effect: Effects,
     /// The topics that the group subscribes to.

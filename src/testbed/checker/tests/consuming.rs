@@ -50,7 +50,7 @@ const STORIES: &str = "
     billing/1 commits 2
     log 0..1
     = skipped-by-program billing processed-at-least-once 0@1
-    * billing/1 processes 0 => billing/1 processes 0; billing/1 errs UntracedEffect it names several records
+    * billing/1 processes 0 => billing/1 processes 0; billing/1 is-unsure effects
     = unknown billing processed-at-least-once processed-at-most-once
     * billing/1 processes 0 =>
     = unknown billing processed-at-least-once

@@ -5,7 +5,7 @@
 
 use retrial_history::{
     ClientEvent, DecisionReason, Event, EventId, EventKind, LeaveReason, MachineEvent, NO_ANSWER,
-    NodeName, PROGRAM_FAILED, PositionReason, ProgramEvent, TransactionChange, UNTRACED_EFFECT,
+    NodeName, PROGRAM_FAILED, PositionReason, ProgramEvent, TransactionChange,
 };
 use retrial_invariants::{Evidence, Reason, stale_commit, unassigned};
 use retrial_model::{OFFSETS_TOPIC, is_stopped_by_damage, withdrawal};
@@ -182,7 +182,7 @@ fn why_error_holds_up(
     match name {
         PROGRAM_FAILED => fails_still(later, &event.node).then_some(Cause::ProgramFailed),
         // The program may go on without the answer.
-        NO_ANSWER | UNTRACED_EFFECT => None,
+        NO_ANSWER => None,
         // The member's transactions fail from then on, although it goes on reading.
         "InvalidProducerEpochException" | "ProducerFencedException" => {
             why_outdated(case, &event.node, event.id).map(|(cause, _)| cause)

@@ -1,6 +1,6 @@
 //! Questions about the work of a group: whether the history shows it, and how often a record is done.
 
-use retrial_history::{Event, EventId, Outcome, ProgramEvent, UNTRACED_EFFECT, Uncertainty};
+use retrial_history::{Event, EventId, Outcome, ProgramEvent, Uncertainty};
 
 use crate::model::Model;
 
@@ -32,8 +32,7 @@ impl<'a> Model<'a> {
             return Some(HiddenWork::NoEffect);
         }
         let log = self.group(name);
-        let untraced = log.errors.iter().copied().find(|it| it.kind.is_error(UNTRACED_EFFECT));
-        if let Some(event) = self.uncertainty(name, Uncertainty::Effects).or(untraced) {
+        if let Some(event) = self.uncertainty(name, Uncertainty::Effects) {
             return Some(HiddenWork::Uncertain(event));
         }
         let received = log.polls.iter().find(|poll| !poll.kind.polled().is_empty())?.id;

@@ -43,7 +43,8 @@ impl Effects {
         cause: Option<EventId>,
         events: Vec<ProgramEvent>,
     ) -> Option<EventId> {
-        let (mut processing, mut last) = (None, None);
+        let mut processing = None;
+        let mut last = None;
         for event in events {
             let begins = matches!(event, ProgramEvent::Processing { .. });
             let cause = if begins { cause } else { processing.or(cause) };

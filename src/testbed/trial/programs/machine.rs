@@ -15,7 +15,7 @@ use retrial_history::{
 use retrial_kernel::{Ending, Names, Observer, Output, Writer};
 use retrial_plan::{Command, Environment, Plan, RealServer, Span};
 use retrial_types::SortedMap;
-use retrial_wire::{Wire, Written};
+use retrial_wire::{Content, Seen, Wire, Written};
 
 use super::{
     effects::Effects,
@@ -367,11 +367,11 @@ impl Watch {
     }
 
     fn record_all(&self, kinds: Vec<(NodeName, EventKind)>) {
-        let seen = self.streams().wire.take_seen();
+        let Seen { received, sent: contents } = self.streams().wire.take_seen();
         for (client, kind) in kinds {
             let sent = match kind.program() {
                 Some(ProgramEvent::Sent { record, topic, .. }) => {
-                    seen.sent.get_key_value(record).zip(Some(topic.clone()))
+                    contents.get_key_value(record).zip(Some(topic.clone()))
                 }
                 _ => None,
             };
@@ -382,8 +382,8 @@ impl Watch {
                 });
             }
         }
-        for (delivery, it) in &seen.received {
-            self.track(None, |tracker, by| tracker.received(by, delivery, &it.key, &it.value));
+        for (delivery, Content { key, value }) in &received {
+            self.track(None, |tracker, by| tracker.received(by, delivery, key, value));
         }
     }
 
