@@ -14,7 +14,7 @@ pub enum Exit {
     /// A guarantee broke that should hold, or held although the file says that it breaks. Also a wrong fact, a step
     /// that never fired, or nothing to judge.
     NotAsExpected = 1,
-    /// Wrong usage, or an invalid scenario file; nothing was run.
+    /// Wrong usage, an invalid scenario file, or a program that is set up wrongly; nothing was tested.
     BadInput = 2,
     /// The same plan and seed gave two different traces.
     NotDeterministic = 3,
@@ -31,12 +31,12 @@ pub(super) const HELP: &str = "\
 Exit codes:
     0  everything was as expected
     1  a guarantee broke that should hold, or held where the file says it breaks
-    2  wrong usage or a bad file; nothing was run
+    2  wrong usage, a bad file, or a set-up error of a program; nothing was tested
     3  not deterministic: one seed gave two traces
     4  no progress: a trial reached its limit of virtual time
   101  a bug: simulated code panicked, or an invariant broke that holds in every trial
   130  interrupted
-Of several, 101 wins over 3, 3 over 4, 4 over 1.
+Of several, 101 wins over 2, 2 over 3, 3 over 4, 4 over 1.
 
 Environment:
   RETRIAL_LOG  what to log on standard error: info, debug, retrial::kafka=trace, ...
@@ -91,6 +91,7 @@ impl Exit {
     pub fn of_trial(trial: &Trial) -> Exit {
         match &trial.end {
             TrialEnd::Crashed { .. } | TrialEnd::Broken(_) => Exit::Crashed,
+            TrialEnd::SetupFailed { .. } => Exit::BadInput,
             TrialEnd::NoProgress { .. } => Exit::NoProgress,
             TrialEnd::Finished if as_expected(trial) => Exit::AsExpected,
             TrialEnd::Finished => Exit::NotAsExpected,
@@ -101,6 +102,8 @@ impl Exit {
     pub fn of_tally(tally: &Tally) -> Exit {
         if tally.crashed > 0 {
             Exit::Crashed
+        } else if tally.misconfigured > 0 {
+            Exit::BadInput
         } else if tally.difference.is_some() {
             Exit::NotDeterministic
         } else if tally.stuck > 0 {

@@ -175,6 +175,7 @@ fn tell(journal: &HuntJournal, args: &args::Hunt, streams: &mut Streams) -> anyh
     let exits = summary.found.iter().map(|found| match found.find.anomaly {
         Anomaly::NotDeterministic => Exit::NotDeterministic,
         Anomaly::Crash(_) | Anomaly::Invariant(_) => Exit::Crashed,
+        Anomaly::SetupFailed => Exit::BadInput,
         Anomaly::NoProgress(_) => Exit::NoProgress,
         Anomaly::Violated(..) | Anomaly::Unmet => Exit::NotAsExpected,
     });

@@ -123,6 +123,8 @@ pub(crate) struct Thread {
     pub clears: u64,
     /// How long it has run, in nanoseconds.
     pub busy: u64,
+    /// When it made its last call, on this machine's clock.
+    pub called_at: u64,
     /// Why it waits so far, while its call is answered again.
     pub earlier: Option<Wait>,
     /// The list of its last `poll`, which is not read again while it waits.
@@ -295,6 +297,7 @@ impl Kernel {
             state: ThreadState::Running,
             clears: 0,
             busy: 0,
+            called_at: 0,
             earlier: None,
             polled: Vec::new(),
         };
@@ -513,6 +516,7 @@ impl Kernel {
                 if may_be_quiet(&call) {
                     self.supervisor.shorten(self.threads[index].process, &call);
                 }
+                self.threads[index].called_at = self.clock.now;
                 self.answer_call(index, call);
             }
         }
@@ -606,6 +610,8 @@ impl Kernel {
         if self.news {
             return Poll::Ready(());
         }
+        let now = self.clock.now;
+        self.observer.idles(&mut self.threads.iter().filter_map(|thread| thread.timer(now)));
         // Everything that a thread waits for has registered the waker when its call was answered.
         self.pause_until(self.next_deadline().unwrap_or(u64::MAX))
     }

@@ -66,5 +66,5 @@ cfg_if::cfg_if! {
 }
 
 pub use names::Names;
-pub use program::{Ending, Observer, Output, Printed, Program, Writer};
+pub use program::{Ending, Observer, Output, Printed, Program, Timer, Writer};
 pub use warden::Warden;

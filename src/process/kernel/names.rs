@@ -83,6 +83,14 @@ impl Names {
         Some(alias.map_or(named, |(_, of)| of.clone()))
     }
 
+    /// Returns the name whose address a DNS query asks for, if no machine has it.
+    pub(crate) fn unknown_name(&self, query: &[u8]) -> Option<String> {
+        let (name, end) = name_at(query, HEADER_BYTES)?;
+        let name = name.trim_end_matches('.');
+        let is_unknown = name != LOCALHOST && self.address_of(name).is_none();
+        (is_unknown && number_at(query, end)? == TYPE_A).then(|| name.to_owned())
+    }
+
     /// Answers a question to a name server; `None` if it is none.
     pub(crate) fn answer(&self, question: &[u8]) -> Option<Vec<u8>> {
         let (name, end) = name_at(question, HEADER_BYTES)?;
@@ -193,5 +201,7 @@ mod tests {
         let unknown = names.answer(&question("example.com", TYPE_A)).unwrap();
         assert_eq!(unknown[3], 0x83, "no such name");
         assert_eq!(names.answer(&[1, 2, 3]), None);
+        assert_eq!(names.unknown_name(&question("example.com", TYPE_A)).unwrap(), "example.com");
+        assert_eq!(names.unknown_name(&question("b1", TYPE_A)), None);
     }
 }

@@ -146,6 +146,7 @@ impl Kernel {
             state: ThreadState::Running,
             clears,
             busy: 0,
+            called_at: 0,
             earlier: None,
             polled: Vec::new(),
         });

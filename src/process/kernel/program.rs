@@ -4,6 +4,7 @@ use std::{
     ffi::OsString,
     io,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use retrial_env::{Address, BoxFuture};
@@ -77,6 +78,17 @@ pub struct Writer {
     pub thread: i32,
 }
 
+/// A thread that waits with a timeout, and not for a descriptor.
+#[derive(Clone, Copy, Debug)]
+pub struct Timer {
+    /// How long it has waited.
+    pub elapsed: Duration,
+    /// The time until its timeout.
+    pub remaining: Duration,
+    /// True if it waits only for the time to pass, and false if another thread can wake it.
+    pub is_sleep: bool,
+}
+
 /// Learns what a program does. Each method is called at the moment when it happens.
 pub trait Observer: Send + Sync {
     /// False if the machine has stopped. The program then does nothing more.
@@ -114,6 +126,12 @@ pub trait Observer: Send + Sync {
 
     /// The program closed the connection, or learnt that it is broken.
     fn disconnected(&self, connection: u64);
+
+    /// The program looked up a name that does not exist, or connected to an address and port that no machine has.
+    fn unreachable(&self, _host: &str, _port: Option<u16>) {}
+
+    /// All threads of the program wait, some of them on these timers.
+    fn idles(&self, _timers: &mut dyn Iterator<Item = Timer>) {}
 
     /// The run may not be repeatable. The sentence that says why begins with the program.
     fn escaped(&self, how: &str);

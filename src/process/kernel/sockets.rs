@@ -207,7 +207,10 @@ impl Kernel {
             udp.local.get_or_insert(local);
             return Ok(Reply::Value(0));
         }
-        let machine = self.names.machine_at(peer).ok_or(Errno(libc::ENETUNREACH))?;
+        let Some(machine) = self.names.machine_at(peer) else {
+            self.observer.unreachable(&plain(peer.ip()).to_string(), Some(peer.port()));
+            return Err(Errno(libc::ENETUNREACH));
+        };
         let is_again = self.thread().earlier.is_some();
         let waker = self.waker();
         let context = &mut Context::from_waker(&waker);

@@ -3,12 +3,15 @@
 //! Real work takes time that nobody can repeat. So each call and each look at a clock takes a fixed time, and the machine
 //! is ahead of its world until the world has caught up.
 
+use std::time::Duration;
+
 use retrial_env::Clock;
 use retrial_trap::{Call, ClockPage};
 
 use crate::{
+    Timer,
     errno::Errno,
-    kernel::{Kernel, On, Reply, Wait},
+    kernel::{Kernel, On, Reply, Thread, ThreadState, Wait},
 };
 
 /// The time of one system call, with the work before it.
@@ -111,6 +114,23 @@ impl LocalClock {
     fn wall_ahead(&self, clock: &dyn Clock) -> u64 {
         let wall = clock.wall_time().0 - (clock.now().as_nanos() / 1_000_000) as i64;
         (wall as u64).wrapping_mul(1_000_000).wrapping_sub(UPTIME)
+    }
+}
+
+impl Thread {
+    /// Returns the timer on which it waits. The timeouts of event loops do not count: they do not show what is scheduled.
+    pub fn timer(&self, now: u64) -> Option<Timer> {
+        let ThreadState::Waiting(call, wait) = &self.state else { return None };
+        // Before version 3.11, Python sleeps with a `select` on no descriptors.
+        let selects_nothing =
+            i64::from(call.number) == libc::SYS_pselect6 && call.arguments[0] == 0;
+        let is_sleep = matches!(wait.on, On::Time) || selects_nothing;
+        let deadline = wait.deadline.filter(|_| is_sleep || matches!(wait.on, On::Futex(_)))?;
+        Some(Timer {
+            elapsed: Duration::from_nanos(now.saturating_sub(self.called_at)),
+            remaining: Duration::from_nanos(deadline.saturating_sub(now)),
+            is_sleep,
+        })
     }
 }
 

@@ -59,6 +59,9 @@ impl Kernel {
         to: SocketAddr,
     ) -> Result<usize, Errno> {
         let answer = self.names.answer(bytes).filter(|_| to.port() == NAMES);
+        if let Some(name) = self.names.unknown_name(bytes).filter(|_| answer.is_some()) {
+            self.observer.unreachable(&name, None);
+        }
         if let (Some(answer), Object::Udp(udp)) = (answer, &mut self.opened(socket).object) {
             udp.incoming.push_back((answer, to));
             udp.arrivals += 1;

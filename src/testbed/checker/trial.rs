@@ -45,6 +45,9 @@ pub enum TrialEnd {
     Crashed { node: String, message: String },
     /// An invariant broke, which is a bug as well. The trial's expectations do not count then.
     Broken(Broken),
+    /// A real program or the scenario is set up wrongly, so the trial tested nothing. `what` ends with the remedy, and
+    /// `output` has the program's last lines from both of its streams.
+    SetupFailed { client: String, what: String, output: Vec<String> },
 }
 
 /// A step that was never carried out, which fails a scenario.

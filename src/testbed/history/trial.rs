@@ -29,11 +29,13 @@ pub enum TrialEvent {
     StoodStill { what: Arc<str> },
     /// The trial was cut off: it reached the plan's limit, or its logs could not be read back.
     NoProgress { what: Arc<str> },
-    /// The trial stopped waiting for a real program that could still have acted. `what` says what was pending, and `key`
+    /// The trial stopped waiting for a client that could still have acted. `what` says what was pending, and `key`
     /// is the scenario key that extends the wait. Work that this client has not finished is unknown, not lost.
     CutOff { client: Arc<str>, what: Arc<str>, key: Arc<str> },
     /// The scenario or a program is set up wrongly, so the trial tested nothing. `what` ends with the remedy.
     SetupFailed { client: Arc<str>, what: Arc<str> },
+    /// Nothing made progress for `run.idle-timeout`, although a real program had this pending. The trial went on to its end.
+    IdleTimeout { what: Arc<str> },
 }
 
 /// The data that a machine loses when it stops.

@@ -26,12 +26,14 @@ pub enum Anomaly {
     Violated(Guarantee, Cause),
     /// A file fails in another way: a fact is wrong, a step never fired, or a verdict is not the expected one.
     Unmet,
+    /// A real program is set up wrongly, so the trial tested nothing.
+    SetupFailed,
 }
 
 impl Anomaly {
     /// False for those that a smaller plan would show for other reasons, or that cannot be repeated.
     pub fn can_be_shrunk(&self) -> bool {
-        !matches!(self, Anomaly::NotDeterministic | Anomaly::Unmet)
+        !matches!(self, Anomaly::NotDeterministic | Anomaly::Unmet | Anomaly::SetupFailed)
     }
 }
 
@@ -42,6 +44,7 @@ impl fmt::Display for Anomaly {
             Anomaly::Crash(_) => f.write_str("crash"),
             Anomaly::Invariant(name) => write!(f, "invariant {name} broke"),
             Anomaly::NoProgress(_) => f.write_str("no progress"),
+            Anomaly::SetupFailed => f.write_str("set-up error"),
             Anomaly::Unmet => f.write_str("not as expected"),
             Anomaly::Violated(guarantee, cause) => write!(f, "{guarantee} violated ({cause})"),
         }
@@ -111,7 +114,10 @@ impl fmt::Display for Find {
 pub fn unexpected(trial: &Trial) -> Vec<Find> {
     let mut finds: Vec<Find> = of_end(trial).into_iter().collect();
     // The violations after a bug follow from it, and their causes would mislead.
-    if matches!(trial.end, TrialEnd::Crashed { .. } | TrialEnd::Broken(_)) {
+    if matches!(
+        trial.end,
+        TrialEnd::Crashed { .. } | TrialEnd::Broken(_) | TrialEnd::SetupFailed { .. }
+    ) {
         return finds;
     }
     if trial.plan.expectations.is_empty() {
@@ -141,6 +147,10 @@ fn of_end(trial: &Trial) -> Option<Find> {
         TrialEnd::Finished => return None,
         TrialEnd::NoProgress { what } => {
             Find::new(trial, Anomaly::NoProgress(without_numbers(what)), what, &[])
+        }
+        TrialEnd::SetupFailed { client, what, output } => {
+            let find = Find::new(trial, Anomaly::SetupFailed, &format!("{client}: {what}"), &[]);
+            Find { story: output.clone(), ..find }
         }
         TrialEnd::Crashed { message, .. } => {
             Find::new(trial, Anomaly::Crash(without_numbers(message)), message, &[])

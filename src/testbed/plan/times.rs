@@ -8,11 +8,25 @@ use super::{Action, App, CommitEvery, End, Plan, ProducerPlan, Span, Start, Trig
 /// its group is complete, and several such waits may follow each other.
 const TIME_TO_SETTLE: Duration = Duration::from_secs(3600);
 
+/// The default of `run.idle-timeout`. `max.poll.interval.ms` and `metadata.max.age.ms` are five minutes, and kafka-python's
+/// requests time out after 305 s.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(360);
+
+/// The same in real time, where a person waits.
+const IDLE_TIMEOUT_IN_REAL_TIME: Duration = Duration::from_secs(60);
+
 impl Plan {
+    /// Returns how long the trial waits for a real program while nothing makes progress.
+    pub fn idle_timeout(&self) -> Duration {
+        let default = if self.run.real_time { IDLE_TIMEOUT_IN_REAL_TIME } else { IDLE_TIMEOUT };
+        self.run.idle_timeout.map_or(default, |timeout| timeout.0)
+    }
+
     /// Returns the longest virtual time of the trial. Without `run.limit`, that is an hour more than the plan itself
     /// takes.
     pub fn limit(&self) -> Span {
-        self.run.limit.unwrap_or_else(|| Span(self.last_moment().saturating_add(TIME_TO_SETTLE)))
+        let spare = TIME_TO_SETTLE.saturating_add(self.run.idle_timeout.unwrap_or_default().0);
+        self.run.limit.unwrap_or_else(|| Span(self.last_moment().saturating_add(spare)))
     }
 
     /// Returns the last moment that the plan names. By then every step is due, and every producer has sent its records.

@@ -97,9 +97,15 @@ pub struct RunPlan {
     #[serde(skip_serializing_if = "Clone::clone")]
     pub heal: bool,
     /// The longest virtual time of the load, and again of what comes after it. Without it, there is an hour more than the
-    /// file's own times take.
+    /// file's own times take. Work that the limit cuts off is unknown, not lost.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<Span>,
+    /// How long the trial waits for a real program that has work pending while nothing makes progress. Printing and polling
+    /// are not progress. If the program could still act then, because it sleeps, waits for a response, or holds records that
+    /// it has not committed, its unfinished work is unknown. The default is 6 minutes, a little more than the longest
+    /// timeouts of Kafka's clients, and 1 minute in real time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub idle_timeout: Option<Span>,
     /// True if the trial runs in real time. Its programs are then ordinary processes, or containers, and the run cannot be
     /// repeated exactly.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -122,6 +128,7 @@ impl Default for RunPlan {
             end: End::Quiet,
             heal: true,
             limit: None,
+            idle_timeout: None,
             real_time: false,
             apache_kafka: None,
             thread_switches: 0.0,

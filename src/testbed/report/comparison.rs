@@ -118,6 +118,7 @@ fn end(end: &TrialEnd) -> Shown {
     let (kind, what) = match end {
         TrialEnd::Finished => return Shown::plain("finished"),
         TrialEnd::NoProgress { what } => ("no progress", what.to_string()),
+        TrialEnd::SetupFailed { what, .. } => ("a set-up error", what.to_string()),
         TrialEnd::Crashed { message, .. } => ("a crash", message.to_string()),
         TrialEnd::Broken(broken) => ("a broken invariant", broken.what.to_string()),
     };

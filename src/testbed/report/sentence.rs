@@ -35,6 +35,7 @@ sentences! {
         NoProgress { what } "no progress: {what}";
         CutOff { client, what } "stops waiting for {client}: {what}";
         SetupFailed { client, what } "set-up error of {client}: {what}";
+        IdleTimeout { what } "stops waiting: {what}";
     }
     EventKind::Machine(event), event: MachineEvent {
         Started { incarnation } "started, incarnation {incarnation}";

@@ -49,6 +49,8 @@ pub struct Tally {
     pub failed: usize,
     pub stuck: usize,
     pub crashed: usize,
+    /// Number of seeds that ended with a set-up error.
+    pub misconfigured: usize,
     /// The smallest failing seed.
     pub first_failure: Option<Failure>,
     counts: SortedMap<usize, Count>,
@@ -74,6 +76,7 @@ impl Tally {
             failed: 0,
             stuck: 0,
             crashed: 0,
+            misconfigured: 0,
             first_failure: None,
             counts: (0..plan.expectations.len()).map(|index| (index, Count::default())).collect(),
             reasons: Reasons::default(),
@@ -93,6 +96,7 @@ impl Tally {
         match &trial.end {
             TrialEnd::Finished => {}
             TrialEnd::NoProgress { .. } => self.stuck += 1,
+            TrialEnd::SetupFailed { .. } => self.misconfigured += 1,
             TrialEnd::Crashed { .. } | TrialEnd::Broken(_) => self.crashed += 1,
         }
         for judgement in &trial.judgements {

@@ -342,6 +342,9 @@ pub(super) fn end(trial: &Trial) -> Option<String> {
     match &trial.end {
         TrialEnd::Finished => None,
         TrialEnd::NoProgress { what } => Some(format!("no progress: {what}")),
+        TrialEnd::SetupFailed { client, what, .. } => {
+            Some(format!("set-up error of {client}: {what}"))
+        }
         TrialEnd::Crashed { node, message } => Some(format!("BUG: {node} panicked: {message}")),
         TrialEnd::Broken(Broken { invariant, what, more, .. }) => {
             let more = if *more > 0 { format!(" (and {more} more)") } else { String::new() };

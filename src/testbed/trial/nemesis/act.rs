@@ -138,6 +138,28 @@ impl Nemesis {
         self.changed.notify_one();
     }
 
+    /// True if a fault of a link or a disk may still be in force.
+    pub(crate) fn has_open_faults(&self) -> bool {
+        use Action::*;
+        let is_endless = |action: &Action| {
+            let is_lasting = matches!(
+                action,
+                Sever { .. }
+                    | Hold { .. }
+                    | Delay { .. }
+                    | LosePackets { .. }
+                    | Throttle { .. }
+                    | SlowDisk { .. }
+                    | FullDisk { .. }
+                    | LyingDisk { .. }
+                    | FailingDisk { .. }
+            );
+            is_lasting && action.end().is_none()
+        };
+        !self.agenda.lock().cures.is_empty()
+            || self.plan.steps.iter().any(|step| is_endless(&step.action))
+    }
+
     /// Stops firing steps, because the trial heals.
     pub(crate) fn retire(&self) {
         let mut agenda = self.agenda.lock();

@@ -22,6 +22,7 @@ use super::{
     folder::Folders,
     java::{add_jvm_option, switch_threads},
     printed::{Complaints, Writers, shortened},
+    probe::Probes,
 };
 use crate::{
     cluster::{Exit, Machines, Program},
@@ -66,6 +67,7 @@ struct Real {
     folders: Arc<Folders>,
     written: Arc<Written>,
     watches: Watches,
+    probes: Probes,
     machines: Machines,
 }
 
@@ -78,6 +80,7 @@ pub fn add_programs(
     folders: Option<&Arc<Folders>>,
     machines: &Machines,
     watches: &Watches,
+    probes: &Probes,
     bootstrap: &[Address],
 ) -> Result<Arc<Written>, String> {
     let written = Arc::new(Written::default());
@@ -91,6 +94,7 @@ pub fn add_programs(
         restart_after: None,
         failures: Lock::new(0),
         watches: watches.clone(),
+        probes: probes.clone(),
         brokers: bootstrap.to_vec(),
         services: plan.services.keys().map(|name| name.as_str().into()).collect(),
         in_real_time: plan.run.real_time,
@@ -239,6 +243,8 @@ impl Real {
         let watch = Arc::new(Watch { real: Arc::clone(&self), start, streams: Lock::new(streams) });
         self.watches.add(&self.node, Arc::clone(&watch));
         let observer = Arc::clone(&watch) as Arc<dyn Observer>;
+        let observer =
+            self.probes.attach(&self.node, &self.brokers, &self.machines.world, observer);
         let ending = if self.in_real_time {
             real_time::run(&env, &program, &self.brokers, observer, farewell, |handle| {
                 self.machines.runs_as(&self.node, handle)

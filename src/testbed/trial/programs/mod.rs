@@ -8,7 +8,9 @@ mod folder;
 pub mod java;
 mod machine;
 mod printed;
+mod probe;
 
 pub use folder::Folders;
 pub use machine::{Watches, add_programs};
 pub use printed::{Complaints, Lines};
+pub use probe::{Probe, Probes, Target, TimedWait};

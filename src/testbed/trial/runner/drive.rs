@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use retrial_checker::UnfiredStep;
+use retrial_checker::{TrialEnd, UnfiredStep};
 use retrial_env::{Address, Instant};
 use retrial_history::{
     BrokerEvent, EventKind, FinalEvent, LogChange, NodeName, Phase, Recorder, TransactionalBatch,
@@ -19,8 +19,10 @@ use super::{
 };
 use crate::apache::{Apache, add_apache_kafka};
 use crate::cluster::{Machines, Placement, Status, add_brokers, bootstrap, contents, transactions};
-use crate::programs::{Folders, Watches, add_programs};
-use crate::workload::{Actors, Auditor, Findings, Progress, add_clients, audit_program};
+use crate::programs::{Folders, Probes, Watches, add_programs};
+use crate::workload::{
+    Actors, Auditor, Findings, Progress, add_clients, audit_program, is_harmless,
+};
 use crate::{nemesis::Nemesis, real_time::keep_pace, services::add_services};
 
 /// Interval at which the driver checks whether the trial has become quiet. Only the end of the trial depends on it.
@@ -48,18 +50,27 @@ pub(super) struct Driven {
     pub kept: Vec<Message>,
     /// The facts that requests have shown about real programs.
     pub written: Arc<Written>,
-    /// The condition that was still open when a bound was reached.
-    pub stuck: Option<String>,
+    /// Why the trial ended before its last phase.
+    pub aborted: Option<TrialEnd>,
 }
 
-/// How a part of the trial ended.
+/// The scenario keys that end a trial while clients may have work pending.
+const LIMIT_KEY: &str = "run.limit";
+const END_KEY: &str = "run.end";
+
+/// How a phase ended, if the trial goes on.
 enum Rest {
     Quiet,
     /// Nothing new came any more, although this was open.
     Still(String),
-    /// The limit came while the trial was on its way, and this was open.
-    CutOff(String),
+    /// The same, but the limit came before everything had had its time.
+    Limit(String),
+    /// The plan's fixed end came.
+    End,
 }
+
+/// The result of a phase: the error ends the trial at once.
+type Ended<T> = Result<T, TrialEnd>;
 
 struct Drive {
     world: World,
@@ -77,16 +88,21 @@ struct Drive {
 }
 
 pub(super) async fn drive(world: World, plan: Arc<Plan>, seed: u64, recorder: Recorder) -> Driven {
-    let drive = match Drive::set_up(world, plan, seed, recorder) {
+    let drive = match Drive::set_up(world, plan, seed, recorder.clone()) {
         Ok(drive) => drive,
-        Err(why) => return Driven { stuck: Some(why), ..Driven::default() },
+        Err(what) => {
+            let client: NodeName = "trial".into();
+            let event =
+                TrialEvent::SetupFailed { client: client.clone(), what: what.as_str().into() };
+            recorder.record(0, &client, None, event);
+            let end =
+                TrialEnd::SetupFailed { client: client.to_string(), what, output: Vec::new() };
+            return Driven { aborted: Some(end), ..Driven::default() };
+        }
     };
-    let stuck = drive.phases().await;
-    if let Some(error) = drive.auditor.written().misnamed_group() {
-        drive.record(error);
-    }
+    let aborted = drive.phases().await.err();
     drive.watches.finish();
-    if let Some(what) = &stuck {
+    if let Some(TrialEnd::NoProgress { what }) = &aborted {
         drive.record(TrialEvent::NoProgress { what: what.as_str().into() });
     }
     let trace = drive.world.trace();
@@ -96,7 +112,7 @@ pub(super) async fn drive(world: World, plan: Arc<Plan>, seed: u64, recorder: Re
         kept: drive.world.take_messages(),
         written: Arc::clone(drive.auditor.written()),
         unfired: drive.nemesis.unfired(),
-        stuck,
+        aborted,
     }
 }
 
@@ -125,10 +141,6 @@ impl Drive {
             placement.clone(),
             link_options(&plan),
         ));
-        let progress = recorder.with(|history| Progress::new(Arc::clone(&plan), &history.setup));
-        let progress = Arc::new(progress);
-        recorder.watch(Arc::clone(&progress) as _);
-        recorder.watch(Arc::clone(&nemesis) as _);
         let addresses: Vec<Address> = bootstrap(&plan);
         let watches = Watches::default();
         add_services(&plan, &machines, &watches);
@@ -137,7 +149,14 @@ impl Drive {
         let folders =
             folders.map_err(|error| format!("the programs can have no folder: {error}"))?;
         let folders = folders.map(Arc::new);
-        let written = add_programs(&plan, folders.as_ref(), &machines, &watches, &addresses)?;
+        let probes = Probes::default();
+        let written =
+            add_programs(&plan, folders.as_ref(), &machines, &watches, &probes, &addresses)?;
+        let progress = Arc::new(recorder.with(|history| {
+            Progress::new(Arc::clone(&plan), &history.setup, probes, Arc::clone(&written))
+        }));
+        recorder.watch(Arc::clone(&progress) as _);
+        recorder.watch(Arc::clone(&nemesis) as _);
         let trial: NodeName = "trial".into();
         let apache = match plan.run.apache_kafka.as_deref().zip(folders.as_ref()) {
             Some((release, folders)) => {
@@ -173,8 +192,8 @@ impl Drive {
         })
     }
 
-    /// Runs all phases in turn. Returns the condition that was still open if a bound was reached.
-    async fn phases(&self) -> Option<String> {
+    /// Runs all phases in turn.
+    async fn phases(&self) -> Ended<()> {
         let limit = self.plan.limit().0;
         self.record(TrialEvent::Phase { phase: Phase::Load });
         self.world.spawn(Box::pin(Arc::clone(&self.nemesis).keep_time()));
@@ -188,37 +207,29 @@ impl Drive {
         for service in self.plan.services.keys() {
             self.machines.start(&service.as_str().into(), None);
         }
-        if let Err(why) = self.await_topics().await {
-            return Some(why);
-        }
+        self.await_topics().await.map_err(|what| TrialEnd::NoProgress { what })?;
         self.start_actors();
-        let loaded = self.load(self.world.now() + limit).await;
-        if let Rest::CutOff(what) = loaded {
-            return Some(what);
-        }
-        self.note(loaded);
+        let loaded = self.load(self.world.now() + limit).await?;
+        self.note(&loaded);
         if !self.plan.run.heal {
-            return None;
+            return self.stop_waiting(&loaded);
         }
         self.heal();
         let heals_by = self.world.now() + CLUSTER_HEALS_WITHIN;
         let limit = self.world.now() + limit;
         loop {
             self.record(TrialEvent::Phase { phase: Phase::Drain });
-            let drained = self.drain(limit, heals_by).await;
-            if let Rest::CutOff(what) = drained {
-                return Some(what);
-            }
-            self.note(drained);
+            let drained = self.drain(limit, heals_by).await?;
+            self.note(&drained);
+            self.stop_waiting(&drained)?;
             self.record(TrialEvent::Phase { phase: Phase::Check });
-            let findings = match self.read_back().await {
-                Ok(findings) => findings,
-                Err(error) => return Some(format!("the cluster could not be read back: {error}")),
-            };
+            let findings = self.read_back().await.map_err(|error| TrialEnd::NoProgress {
+                what: format!("the cluster could not be read back: {error}"),
+            })?;
             // Effects of a fault may show only now: a session expires, or a follower leaves the ISR.
             if self.unhealed(heals_by).is_none() {
                 self.record_findings(findings);
-                return None;
+                return Ok(());
             }
         }
     }
@@ -273,51 +284,98 @@ impl Drive {
     }
 
     /// Records that the trial stands still. It is judged all the same: who has not done its work may have a reason.
-    fn note(&self, rest: Rest) {
-        if let Rest::Still(what) = rest {
-            self.record(TrialEvent::StoodStill { what: what.into() });
+    fn note(&self, rest: &Rest) {
+        match rest {
+            // How long a real program may pause is not in the plan.
+            Rest::Limit(_) if self.plan.has_programs() => {}
+            Rest::Still(what) | Rest::Limit(what) => {
+                self.record(TrialEvent::StoodStill { what: what.as_str().into() });
+            }
+            Rest::Quiet | Rest::End => {}
         }
+    }
+
+    /// Records why the trial waits no longer for the clients that have work pending.
+    fn stop_waiting(&self, rest: &Rest) -> Ended<()> {
+        self.check_setup(matches!(rest, Rest::Quiet | Rest::Still(_)))?;
+        match rest {
+            Rest::Limit(_) => self.cut_off(LIMIT_KEY),
+            // Without a heal no log is read back, so the work of simulated clients is unknown anyway.
+            Rest::End if self.plan.has_programs() => self.cut_off(END_KEY),
+            Rest::Quiet | Rest::Still(_) | Rest::End => {}
+        }
+        self.progress.idle_events(&self.machines).into_iter().for_each(|it| self.record(it));
+        Ok(())
+    }
+
+    fn cut_off(&self, key: &str) {
+        self.progress.cut_offs(&self.machines, key).into_iter().for_each(|it| self.record(it));
+    }
+
+    /// Ends the trial if a real program is set up wrongly. `is_final` is true if it has had all its time.
+    fn check_setup(&self, is_final: bool) -> Ended<()> {
+        let Some((client, what)) = self.progress.setup_error(&self.machines, is_final) else {
+            return Ok(());
+        };
+        self.record(TrialEvent::SetupFailed { client: client.clone(), what: what.as_str().into() });
+        let output = self.progress.last_output(&client);
+        Err(TrialEnd::SetupFailed { client: client.to_string(), what, output })
     }
 
     /// Returns how the trial rests while `open` is not done; `None` if it goes on.
-    fn rest(&self, open: &str, limit: Instant) -> Option<Rest> {
+    fn rest(&self, open: &str, limit: Instant) -> Ended<Option<Rest>> {
         let now = self.world.now();
-        if self.progress.stands_still(now) || (now >= limit && !self.progress.goes_on(now)) {
-            return Some(Rest::Still(open.to_owned()));
+        if self.progress.stands_still(now) {
+            return Ok(Some(Rest::Still(open.to_owned())));
         }
         if now < limit {
-            return None;
+            return Ok(None);
         }
-        let limit = self.plan.limit();
-        Some(Rest::CutOff(format!("{open}, and the trial was over after {limit}")))
+        if !self.progress.goes_on(now) {
+            return Ok(Some(Rest::Limit(open.to_owned())));
+        }
+        self.cut_off(LIMIT_KEY);
+        let what = format!("{open}, and the trial was over after {}", self.plan.limit());
+        Err(TrialEnd::NoProgress { what })
     }
 
     /// Waits until the plan's end, while load and faults run.
-    async fn load(&self, limit: Instant) -> Rest {
+    async fn load(&self, limit: Instant) -> Ended<Rest> {
         if let End::At(at) = self.plan.run.end {
-            self.world.sleep_until(Instant::default() + at.0).await;
-            return Rest::Quiet;
+            let end = Instant::default() + at.0;
+            while self.plan.has_programs() && self.world.now() + LOOK_EVERY < end {
+                self.check_setup(false)?;
+                self.world.sleep(LOOK_EVERY).await;
+            }
+            self.world.sleep_until(end).await;
+            return Ok(Rest::End);
         }
         loop {
+            self.check_setup(false)?;
+            let now = self.world.now();
             let pending = self.progress.pending(&self.machines);
             let called = self.nemesis.is_through() && self.actors.all_called();
-            if pending.is_none() && called {
-                return Rest::Quiet;
+            tracing::debug!(at = ?now, ?pending, called, "load");
+            if let Some(open) = pending {
+                if let Some(rest) = self.rest(&open, limit)? {
+                    return Ok(rest);
+                }
+            } else {
+                // Without a heal there is no drain, in which members linger.
+                let lingers = !self.plan.run.heal && self.progress.lingers(&self.machines);
+                // A step that never fired shows in the report.
+                if (called && !lingers) || now >= limit || self.progress.stands_still(now) {
+                    return Ok(Rest::Quiet);
+                }
             }
-            tracing::debug!(at = ?self.world.now(), ?pending, called, "not at its end");
-            // If nothing is pending, a step never fired, which the report shows.
-            let open = pending.as_deref().unwrap_or_default();
-            match self.rest(open, limit) {
-                Some(_) if pending.is_none() => return Rest::Quiet,
-                Some(rest) => return rest,
-                None => self.world.sleep(LOOK_EVERY).await,
-            }
+            self.world.sleep(LOOK_EVERY).await;
         }
     }
 
     /// Ends every fault, and starts every machine that a fault or an error took down.
     fn heal(&self) {
         self.record(TrialEvent::Phase { phase: Phase::Heal });
+        let mut ends_fault = self.nemesis.has_open_faults();
         self.nemesis.retire();
         self.world.heal_all();
         for name in self.machines.names() {
@@ -334,15 +392,20 @@ impl Drive {
             let is_leaving_server = self.machines.is_leaving(&name) && !self.actors.has(&name);
             if status == Some(Status::Down) || is_ended_server || is_leaving_server {
                 self.machines.start(&name, None);
+                ends_fault = true;
             }
+        }
+        if ends_fault {
+            self.progress.healed(self.world.now());
         }
     }
 
     /// Waits until the trial is quiet, and its groups have been settled for as long as a dead member can stay
     /// unnoticed.
-    async fn drain(&self, limit: Instant, heals_by: Instant) -> Rest {
+    async fn drain(&self, limit: Instant, heals_by: Instant) -> Ended<Rest> {
         let mut settled_since = None;
         loop {
+            self.check_setup(false)?;
             let now = self.world.now();
             let pending = self.progress.pending(&self.machines);
             let pending = pending.or_else(|| self.progress.unsettled(&self.machines));
@@ -350,14 +413,15 @@ impl Drive {
             match pending {
                 None => {
                     let window = notice_window(&self.plan, self.auditor.written());
-                    if *settled_since.get_or_insert(now) + window <= now {
-                        return Rest::Quiet;
+                    let lingers = self.progress.lingers(&self.machines) && now < limit;
+                    if *settled_since.get_or_insert(now) + window <= now && !lingers {
+                        return Ok(Rest::Quiet);
                     }
                 }
                 Some(open) => {
                     tracing::debug!(at = ?now, open, "not quiet");
-                    if let Some(rest) = self.rest(&open, limit) {
-                        return rest;
+                    if let Some(rest) = self.rest(&open, limit)? {
+                        return Ok(rest);
                     }
                     settled_since = None;
                 }
@@ -449,14 +513,8 @@ impl Drive {
 /// Returns how long a coordinator may not notice a dead member: the longest session of the plan's groups. A plan
 /// without faults has no dead members.
 fn notice_window(plan: &Plan, written: &Written) -> Duration {
-    use Action::{AlterConfig, CreateTopic, Describe, Note, Start, Stop};
-    let is_harmless = plan.steps.iter().all(|step| {
-        matches!(
-            step.action,
-            Note | Describe | Start { .. } | Stop { .. } | CreateTopic { .. } | AlterConfig { .. }
-        )
-    });
-    if is_harmless {
+    let mut actions = plan.steps.iter().map(|step| &step.action);
+    if actions.all(|action| is_harmless(action) || matches!(action, Action::Stop { .. })) {
         return Duration::ZERO;
     }
     longest_session(plan).max(written.longest_session())

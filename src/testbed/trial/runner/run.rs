@@ -88,7 +88,7 @@ fn run_here(
         world: driven.digest.map_or(0, |digest| digest.0),
         messages: driven.messages,
         virtual_time: Duration::from_nanos(history.events.last().map_or(0, |event| event.at)),
-        end: end(driven.stuck.or(hangs), crash, broken),
+        end: end(driven.aborted.or(hangs.map(|what| TrialEnd::NoProgress { what })), crash, broken),
         history,
         decisions,
         reached,
@@ -96,15 +96,14 @@ fn run_here(
     (trial, named(&driven.kept))
 }
 
-fn end(stuck: Option<String>, crash: Option<Crash>, broken: Option<Broken>) -> TrialEnd {
-    match (crash, broken, stuck) {
+fn end(aborted: Option<TrialEnd>, crash: Option<Crash>, broken: Option<Broken>) -> TrialEnd {
+    match (crash, broken, aborted) {
         (Some(crash), ..) => {
             let message = crash.to_string();
             let node = crash.machine.unwrap_or_else(|| "trial".into());
             TrialEnd::Crashed { node, message }
         }
         (None, Some(broken), _) => TrialEnd::Broken(broken),
-        (None, None, Some(what)) => TrialEnd::NoProgress { what },
-        (None, None, None) => TrialEnd::Finished,
+        (None, None, aborted) => aborted.unwrap_or(TrialEnd::Finished),
     }
 }

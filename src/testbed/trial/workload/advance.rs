@@ -8,7 +8,8 @@ use std::{sync::Arc, time::Duration};
 
 use retrial_env::Instant;
 use retrial_history::{
-    Event, EventKind, GroupChange, OffsetReach, Outcome, PartitionChange, ProgramEvent, TrialEvent,
+    Event, EventKind, GroupChange, MachineEvent, OffsetReach, Outcome, PartitionChange,
+    ProgramEvent, TrialEvent,
 };
 use retrial_plan::Plan;
 use retrial_types::{Offset, SortedMap, TopicPartition};
@@ -22,6 +23,8 @@ const SLACK: Duration = Duration::from_secs(60);
 pub(super) struct Advance {
     /// Virtual time of the last event that was new, in nanoseconds.
     last: u64,
+    /// The same without the start of a phase, and with the end of a fault.
+    last_change: u64,
     /// The number of the last record that each producer's program has got into a log.
     acked: SortedMap<Arc<str>, u64>,
     /// How far each member has processed a partition, and each group has committed it.
@@ -63,6 +66,24 @@ impl Advance {
         if is_new {
             self.last = event.at;
         }
+        let is_phase = matches!(event.kind.trial(), Some(TrialEvent::Phase { .. }));
+        let ends_fault = matches!(
+            event.kind.machine(),
+            Some(MachineEvent::Healed { .. } | MachineEvent::Resumed)
+        );
+        if (is_new && !is_phase) || ends_fault {
+            self.last_change = event.at;
+        }
+    }
+
+    /// Notes that the heal has ended a fault.
+    pub(crate) fn healed(&mut self, now: Instant) {
+        self.last_change = now.as_nanos();
+    }
+
+    /// Returns when something new last happened, or a fault ended.
+    pub(crate) fn last_change(&self) -> Instant {
+        Instant::from_nanos(self.last_change)
     }
 
     fn is_further(&mut self, who: &Arc<str>, partition: &TopicPartition, offset: Offset) -> bool {

@@ -26,4 +26,4 @@ pub(crate) use audit::{Auditor, Findings, audit_program};
 pub(crate) use control::Control;
 pub(crate) use pace::draw;
 pub(crate) use programs::add_clients;
-pub(crate) use progress::Progress;
+pub(crate) use progress::{Progress, is_harmless};

@@ -1,31 +1,36 @@
 //! Tells from the history's events when a trial has become quiet.
 
+mod programs;
+mod setup_errors;
+mod work;
+
 use std::{borrow::Cow, cell::RefCell, sync::Arc, time::Duration};
 
 use retrial_coordinator::OFFSETS_TOPIC;
 use retrial_env::{Instant, Lock};
 use retrial_history::{
     ClientEvent, ClusterEvent, Event, EventKind, GroupChange, LogChange, MachineEvent, NodeName,
-    OffsetReach, PartitionChange, ProgramEvent, ReplicaChange, Setup, Watcher,
+    OffsetReach, PartitionChange, ProgramEvent, ReplicaChange, Setup, TransactionResult,
+    TrialEvent, Watcher,
 };
-use retrial_plan::{ClientLibrary, Plan, Start};
+use retrial_plan::{Action, ClientLibrary, Plan, Start};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicName, TopicPartition};
+use retrial_wire::Written;
 
+use self::work::{Work, machine_of};
 use super::advance::{Advance, Patience};
 use super::healing::Healing;
 use super::remainder::{Remainder, patience};
 use crate::cluster::{Machines, Status};
-
-/// Time after which a real program that gets, does and commits nothing counts as done. It may know of work that nobody else
-/// knows of, and it may also never finish what it has.
-const PATIENCE: Duration = Duration::from_secs(60);
+use crate::programs::Probes;
 
 /// The state of the trial so far.
 pub(crate) struct Progress {
     plan: Arc<Plan>,
     account: Lock<Account>,
-    /// `None` if the plan has none.
-    transactions: Option<Transactions>,
+    transactions: Transactions,
+    probes: Probes,
+    written: Arc<Written>,
     patience: Patience,
 }
 
@@ -56,8 +61,15 @@ struct Account {
     offsets_epochs: SortedMap<i32, i32>,
     healing: Healing,
     advance: Advance,
-    /// When each real program last did something, in virtual time.
-    programs: SortedMap<NodeName, u64>,
+    work: Work,
+    /// Until when real programs are watched for duplicates.
+    lingers_until: Instant,
+    /// When the first step fired that can make a program fail.
+    first_fault: Option<Instant>,
+    /// True if the plan has transactions, or a real program has begun one.
+    has_transactions: bool,
+    /// The topics of which each client has had a partition.
+    assigned: SortedSet<(NodeName, TopicName)>,
     /// The logs of leaders, if the trial has transactions.
     remainders: RefCell<SortedMap<TopicPartition, Arc<Remainder>>>,
 }
@@ -109,144 +121,210 @@ struct Consumer {
     given: SortedSet<TopicPartition>,
     /// Its generation since its last start.
     joined: Option<i32>,
-    /// Records that a real program has received, and not shown to be done.
-    unfinished: SortedSet<(TopicPartition, Offset)>,
-    /// The offsets that a real program committed last, or tried to.
-    tried: SortedMap<TopicPartition, Offset>,
 }
 
 impl Progress {
-    pub(crate) fn new(plan: Arc<Plan>, setup: &Setup) -> Self {
-        // The plan does not say whether a real program has transactions.
-        let reads_committed = setup.groups.values().any(|group| group.read_committed);
-        let has_transactions = plan.has_transactions() || (plan.has_programs() && reads_committed);
-        let transactions = has_transactions.then(|| {
-            let committed = setup.groups.iter().filter(|(_, group)| group.read_committed);
-            let committed_only = committed.map(|(name, _)| name.clone()).collect();
-            Transactions { committed_only, patience: patience(&plan), since: Lock::default() }
-        });
-        let mut account = Account { advance: Advance::of(&plan), ..Account::default() };
+    pub(crate) fn new(
+        plan: Arc<Plan>,
+        setup: &Setup,
+        probes: Probes,
+        written: Arc<Written>,
+    ) -> Self {
+        let committed = setup.groups.iter().filter(|(_, group)| group.read_committed);
+        let committed_only = committed.map(|(name, _)| name.clone()).collect();
+        let transactions =
+            Transactions { committed_only, patience: patience(&plan), since: Lock::default() };
         let subscriptions = setup.groups.iter().map(|(name, it)| (name.clone(), it.topics.clone()));
-        account.subscriptions = subscriptions.collect();
-        let producers = plan.producers.iter().filter(|(_, plan)| plan.is_program());
-        let groups = plan.groups.values().filter(|group| group.is_program());
-        let programs =
-            producers.map(|(name, _)| name).chain(groups.flat_map(|group| &group.members));
-        account.programs = programs.map(|name| (name.as_str().into(), 0)).collect();
+        let account = Account {
+            advance: Advance::of(&plan),
+            work: Work::new(&plan, setup),
+            subscriptions: subscriptions.collect(),
+            has_transactions: plan.has_transactions(),
+            first_fault: (plan.network.loss > 0.0).then(Instant::default),
+            ..Account::default()
+        };
         let patience = Patience::of(&plan);
-        Progress { plan, account: Lock::new(account), transactions, patience }
+        Progress { plan, account: Lock::new(account), transactions, probes, written, patience }
     }
 
-    /// Returns the logs that show what a group or reader can read, if the trial has transactions.
-    fn log<'a>(&self, reader: &str, machines: &'a Machines) -> Option<Log<'a>> {
-        let transactions = self.transactions.as_ref()?;
-        Some(Log { machines, committed: transactions.committed_only.contains(reader) })
+    /// Returns the logs that show what a group, a reader or a real consumer can read, if the trial has transactions.
+    fn log<'a>(&self, account: &Account, reader: &str, machines: &'a Machines) -> Option<Log<'a>> {
+        account.has_transactions.then(|| {
+            // Only its requests show the isolation level of a real program.
+            let mut members = self.plan.groups.get(reader).into_iter().flat_map(|it| &it.members);
+            let committed = self.transactions.committed_only.contains(reader)
+                || self.written.reads_committed(reader)
+                || members.any(|member| self.written.reads_committed(member));
+            Log { machines, committed }
+        })
     }
 
     /// Returns in words why the trial is not quiet; `None` if nothing is left to send, deliver, process or commit. An
-    /// open transaction counts until its coordinator should have ended it.
+    /// open transaction counts until its coordinator should have ended it, and a real program until the idle timeout.
     pub(crate) fn pending(&self, machines: &Machines) -> Option<String> {
-        let pending = self.pending_clients(machines);
-        let Some(transactions) = self.transactions.as_ref().filter(|_| pending.is_none()) else {
+        let account = self.account.lock();
+        let pending = self.pending_clients(&account, machines).next().map(|(_, what)| what);
+        if pending.is_some() || !account.has_transactions {
             return pending;
-        };
+        }
         let now = machines.world.now();
-        let mut since = transactions.since.lock();
-        let open = self.account.lock().open_transaction(machines).cloned();
-        let Some(partition) = open else {
+        let mut since = self.transactions.since.lock();
+        let Some(partition) = account.open_transaction(machines) else {
             *since = None;
             return None;
         };
-        let is_late = now >= *since.get_or_insert(now) + transactions.patience;
+        let is_late = now >= *since.get_or_insert(now) + self.transactions.patience
+            && !self.waits_for_programs(&account, now);
         (!is_late).then(|| format!("a transaction in {partition} is open"))
     }
 
     /// True if nothing new will come: the programs that still run repeat themselves, or wait for something that does not
     /// happen.
     pub(crate) fn stands_still(&self, now: Instant) -> bool {
-        self.patience.is_over(self.account.lock().advance.last(), now)
+        let account = self.account.lock();
+        self.patience.is_over(account.advance.last(), now)
+            && !self.waits_for_programs(&account, now)
     }
 
     /// True if something new came lately, so that the trial only needs more time.
     pub(crate) fn goes_on(&self, now: Instant) -> bool {
-        self.patience.is_fresh(self.account.lock().advance.last(), now)
+        let account = self.account.lock();
+        self.patience.is_fresh(account.advance.last().max(account.work.last_progress), now)
     }
 
-    fn pending_clients(&self, machines: &Machines) -> Option<String> {
-        let plan = &self.plan;
+    /// Notes that the heal has ended a fault, so that clients get their full time again.
+    pub(crate) fn healed(&self, now: Instant) {
+        self.account.lock().advance.healed(now);
+    }
+
+    /// Returns the events that cut off the clients with pending work, because the trial ends by the scenario key `key`.
+    /// A simulated client that has been stuck for longer than any of its timeouts would not have acted any more.
+    pub(crate) fn cut_offs(&self, machines: &Machines, key: &str) -> Vec<TrialEvent> {
         let account = self.account.lock();
-        for (name, producer) in &plan.producers {
-            let waits = machines.status(name) == Some(Status::Waiting)
-                && !matches!(producer.start, Start::ByStep);
-            let works = machines.is_up(name) && !account.is_idle(&[name], machines);
-            if waits || works || machines.is_returning(name) {
-                return Some(format!("{name} has not sent everything"));
-            }
-        }
-        for (name, group) in &plan.groups {
-            let members: Vec<&str> = group.members.iter().map(String::as_str).collect();
-            // A program may read without a group.
-            let is_settled = account.groups.get(name.as_str()).is_none_or(|it| !it.rebalancing);
-            if is_settled && account.is_idle(&members, machines) {
-                continue;
-            }
-            let log = self.log(name, machines);
-            if let Some(reason) = account.group_pending(name, plan, machines, log) {
-                return Some(reason);
-            }
-        }
-        for (name, reader) in &plan.readers {
-            let waits = machines.status(name) == Some(Status::Waiting);
-            if waits && !matches!(reader.start, Start::ByStep) {
-                return Some(format!("{name} has not started"));
-            }
-            if machines.is_returning(name) {
-                return Some(format!("{name} starts again soon"));
-            }
-            if !machines.is_up(name) {
-                continue;
-            }
-            let log = self.log(name, machines);
-            for partition in &reader.assign {
-                if let Some(reason) = account.partition_pending(partition, &[name], log) {
-                    return Some(format!("{name}: {reason}"));
+        let now = machines.world.now();
+        let is_stuck = self.patience.is_over(account.advance.last_change(), now);
+        let unsettled = account.groups.keys().filter_map(|name| {
+            let what = self.group_unsettled(&account, name, machines)?;
+            self.waits_for(&account, name, now).then_some((&**name, what))
+        });
+        let mut clients = SortedMap::new();
+        for (name, what) in self.pending_clients(&account, machines).chain(unsettled) {
+            let members = self.plan.groups.get(name).map(|group| group.members.clone());
+            for client in members.unwrap_or_else(|| vec![name.to_owned()]) {
+                if !is_stuck || account.work.programs.contains_key(client.as_str()) {
+                    clients.entry(client).or_insert_with(|| what.clone());
                 }
             }
         }
-        None
+        let events = clients.iter().map(|(client, what)| TrialEvent::CutOff {
+            client: client.as_str().into(),
+            what: what.as_str().into(),
+            key: key.into(),
+        });
+        events.collect()
     }
 
-    /// Returns in words a group that has not settled: it rebalances, or a live member is not in its last generation or
-    /// is leaving. A member that crashed stays in its group until its session ends.
+    /// True if the plan has real programs, and their idle timeout has not passed.
+    fn waits_for_programs(&self, account: &Account, now: Instant) -> bool {
+        self.plan.has_programs() && !self.is_idle(account, now)
+    }
+
+    /// False for a real producer or group whose idle timeout has passed.
+    fn waits_for(&self, account: &Account, name: &str, now: Instant) -> bool {
+        let Work { programs, groups, .. } = &account.work;
+        !(programs.contains_key(name) || groups.contains_key(name)) || !self.is_idle(account, now)
+    }
+
+    /// Returns each producer, group and reader that has work pending, with that work in words.
+    fn pending_clients<'a>(
+        &'a self,
+        account: &'a Account,
+        machines: &'a Machines,
+    ) -> impl Iterator<Item = (&'a str, String)> {
+        let Plan { producers, groups, readers, .. } = &*self.plan;
+        let now = machines.world.now();
+        let waits = |node: &str, start: &Start| {
+            machines.status(node) == Some(Status::Waiting) && !matches!(start, Start::ByStep)
+        };
+        let producers = producers.iter().filter(move |(name, producer)| {
+            let works = machines.is_up(name) || machines.is_returning(name);
+            waits(name, &producer.start) || (works && self.waits_for(account, name, now))
+        });
+        let producers =
+            producers.map(|(name, _)| (name.as_str(), format!("{name} has not sent everything")));
+        let groups = groups.iter().filter_map(move |(name, group)| {
+            let what = if group.members.iter().any(|member| waits(member, &group.start)) {
+                format!("{name} has not started")
+            } else if self.waits_for(account, name, now) {
+                self.group_pending(account, name, machines)?
+            } else {
+                return None;
+            };
+            Some((name.as_str(), what))
+        });
+        let readers = readers.iter().filter_map(move |(name, reader)| {
+            let what = if waits(name, &reader.start) {
+                format!("{name} has not started")
+            } else if machines.is_returning(name) {
+                format!("{name} starts again soon")
+            } else {
+                let log = self.log(account, name, machines);
+                let mut partitions = reader.assign.iter().filter(|_| machines.is_up(name));
+                let unread =
+                    partitions.find_map(|it| account.partition_pending(it, &[name], log))?;
+                format!("{name}: {unread}")
+            };
+            Some((name.as_str(), what))
+        });
+        producers.chain(groups).chain(readers)
+    }
+
+    /// Returns the work that a group has pending once it has started.
+    fn group_pending(&self, account: &Account, name: &str, machines: &Machines) -> Option<String> {
+        let log = self.log(account, name, machines);
+        account.group_pending(name, &self.plan, machines, log).or_else(|| {
+            let mut members = self.plan.groups[name].members.iter();
+            members.find_map(|member| self.in_hand(account, member, machines))
+        })
+    }
+
+    /// Returns in words a group that has not settled.
     pub(crate) fn unsettled(&self, machines: &Machines) -> Option<String> {
         let account = self.account.lock();
-        account.groups.iter().find_map(|(name, group)| {
-            let plan = self.plan.groups.get(&**name)?;
-            let members = &plan.members;
-            if let Some(member) = members.iter().find(|member| machines.is_leaving(member)) {
-                return Some(format!("{member} is on its way out of {name}"));
+        let now = machines.world.now();
+        let mut names = account.groups.keys().filter(|name| self.waits_for(&account, name, now));
+        names.find_map(|name| self.group_unsettled(&account, name, machines))
+    }
+
+    /// Returns in words why a group has not settled: it rebalances, or a live member is not in its last generation or is
+    /// leaving. A member that crashed stays in its group until its session ends.
+    fn group_unsettled(
+        &self,
+        account: &Account,
+        name: &str,
+        machines: &Machines,
+    ) -> Option<String> {
+        let group = account.groups.get(name)?;
+        let members = &self.plan.groups.get(name)?.members;
+        if let Some(member) = members.iter().find(|member| machines.is_leaving(member)) {
+            return Some(format!("{member} is on its way out of {name}"));
+        }
+        match self.outsider(account, name, machines) {
+            Some(member) => {
+                Some(format!("{member} is not in {name}'s generation {}", group.generation))
             }
-            match self.outsider(&account, name, machines) {
-                Some(member) => {
-                    Some(format!("{member} is not in {name}'s generation {}", group.generation))
-                }
-                None if group.rebalancing => Some(format!("{name} is {}", group.state())),
-                None => None,
-            }
-        })
+            None => group.rebalancing.then(|| format!("{name} is {}", group.state())),
+        }
     }
 
     /// Returns a member that runs, and is not in its group's generation.
     fn outsider(&self, account: &Account, name: &str, machines: &Machines) -> Option<&String> {
         let plan = self.plan.groups.get(name)?;
-        let generation = account.groups.get(name)?.generation;
         // librdkafka does not join while none of its topics exists.
         let joins =
             plan.client != ClientLibrary::Librdkafka || account.has_topics(name, &self.plan);
-        plan.members.iter().find(|member| {
-            let joined = account.consumers.get(member.as_str()).and_then(|c| c.joined);
-            joins && machines.is_up(member) && joined != Some(generation)
-        })
+        let mut members = plan.members.iter();
+        members.find(|member| joins && machines.is_up(member) && account.is_outside(name, member))
     }
 
     /// True if the plan's brokers serve, and its topics exist.
@@ -291,11 +369,6 @@ impl Account {
         log: Option<Log<'_>>,
     ) -> Option<String> {
         let group = &plan.groups[name];
-        let waits =
-            group.members.iter().any(|member| machines.status(member) == Some(Status::Waiting));
-        if waits && !matches!(group.start, Start::ByStep) {
-            return Some(format!("{name} has not started"));
-        }
         if let Some(member) = group.members.iter().find(|member| machines.is_returning(member)) {
             return Some(format!("{member} starts again soon"));
         }
@@ -308,7 +381,9 @@ impl Account {
             return self.share_pending(name, plan, &live, log);
         }
         let commits = group.app.steps.iter().any(|step| step.commits());
-        let auto = !commits && group.members.iter().any(|member| group.auto_commits(member));
+        let auto = !commits
+            && !group.is_program()
+            && group.members.iter().any(|member| group.auto_commits(member));
         // librdkafka and kafkajs commit offsets of records only, not positions without any.
         let only_given = matches!(group.client, ClientLibrary::Librdkafka | ClientLibrary::Kafkajs);
         for topic in &self.subscriptions[name] {
@@ -350,65 +425,15 @@ impl Account {
         busy.map(|node| format!("{name}: {node} has records in hand"))
     }
 
-    /// True if these nodes run real programs, and none of them has done anything for a while.
-    fn is_idle(&self, nodes: &[&str], machines: &Machines) -> bool {
-        let now = machines.world.now();
-        nodes.iter().all(|machine| {
-            let last = self.programs.get(*machine);
-            last.is_some_and(|last| Instant::from_nanos(*last) + PATIENCE <= now)
-        })
+    /// True if the group has a generation, and the member is not in it.
+    fn is_outside(&self, group: &str, member: &str) -> bool {
+        let joined = self.consumers.get(member).and_then(|consumer| consumer.joined);
+        self.groups.get(group).is_some_and(|group| joined != Some(group.generation))
     }
 
-    /// Notes what a real program does with its records.
-    fn watch_program(&mut self, event: &Event) {
-        let program = match event.kind.program() {
-            Some(ProgramEvent::Called { caller, .. }) => caller,
-            _ => &event.node,
-        };
-        if !self.programs.contains_key(program) {
-            return;
-        }
-        let consumer = self.consumer(program);
-        match &event.kind {
-            EventKind::Program(ProgramEvent::Polled { records }) => {
-                let places = records.iter().map(|it| (it.partition.clone(), it.offset));
-                consumer.unfinished.extend(places);
-                // An empty answer of a broker does not show that the program has done everything.
-                consumer.busy = false;
-                if records.is_empty() {
-                    return;
-                }
-            }
-            EventKind::Program(ProgramEvent::Processed { partition, offset, .. }) => {
-                consumer.unfinished.remove(&(partition.clone(), *offset));
-            }
-            EventKind::Client(ClientEvent::CommitInvoked { offsets, .. }) => {
-                for reach in offsets {
-                    consumer.unfinished.retain(|(partition, offset)| {
-                        *partition != reach.partition || *offset >= reach.offset
-                    });
-                }
-                // A refused commit is made again and again.
-                let mut is_new = false;
-                for OffsetReach { partition, offset } in offsets {
-                    is_new |= consumer.tried.insert(partition.clone(), *offset) != Some(*offset);
-                }
-                if !is_new {
-                    return;
-                }
-            }
-            EventKind::Client(
-                ClientEvent::Revoked { partitions } | ClientEvent::Lost { partitions },
-            ) => {
-                consumer.unfinished.retain(|(partition, _)| !partitions.contains(partition));
-            }
-            EventKind::Machine(MachineEvent::Started { .. })
-            | EventKind::Program(ProgramEvent::Printed { .. } | ProgramEvent::Called { .. })
-            | EventKind::Client(ClientEvent::Joined { .. })
-            | EventKind::Program(ProgramEvent::Sent { .. } | ProgramEvent::SendEnded { .. }) => {}
-            _ => return,
-        }
-        self.programs.insert(program.clone(), event.at);
+    /// Returns the group's committed offset; 0 without one.
+    fn committed(&self, group: &str, partition: &TopicPartition) -> Offset {
+        self.committed.get(&(Arc::from(group), partition.clone())).copied().unwrap_or_default()
     }
 
     /// Returns the partitions that a subscription to the topic reads.
@@ -459,8 +484,7 @@ impl Account {
                 return Some(format!("{node} is at {position} of {end} in {partition}"));
             }
         }
-        let is_unfinished = consumer.unfinished.iter().any(|(of, _)| of == partition);
-        if consumer.busy || consumer.handed_off > 0 || is_unfinished {
+        if consumer.busy || consumer.handed_off > 0 {
             return Some(format!("{node} has records in hand"));
         }
         None
@@ -506,9 +530,7 @@ impl Account {
         let mut consumers = live.iter().filter_map(|node| self.consumers.get(*node));
         let is_delivered = consumers
             .any(|consumer| consumer.delivered && consumer.positions.contains_key(partition));
-        let end = self.end(partition);
-        let committed = self.committed.get(&(Arc::from(group), partition.clone()));
-        is_delivered && committed.copied().unwrap_or_default() < end
+        is_delivered && self.committed(group, partition) < self.end(partition)
     }
 
     /// Returns the group for an event of its coordinator `node`; `None` if another broker has taken the group over. A
@@ -528,11 +550,13 @@ impl Account {
     fn take(&mut self, event: &Event) {
         self.healing.take(event);
         self.advance.take(event);
+        self.work.take(event);
         let node = &event.node;
         match &event.kind {
             EventKind::Log { partition, change } => {
                 let end = match change {
-                    LogChange::Appended { base_offset, records, .. } => {
+                    LogChange::Appended { base_offset, records, transaction, .. } => {
+                        self.has_transactions |= transaction.is_some();
                         *base_offset + i64::from(*records)
                     }
                     LogChange::Recovered { end, .. } => *end,
@@ -568,7 +592,10 @@ impl Account {
 
     fn take_of_group(&mut self, node: &NodeName, name: &Arc<str>, change: &GroupChange) {
         match change {
-            GroupChange::OffsetsCommitted { offsets, .. } => {
+            GroupChange::OffsetsCommitted { offsets, .. }
+            | GroupChange::TransactionEnded {
+                offsets, result: TransactionResult::Commit, ..
+            } => {
                 for OffsetReach { partition, offset } in offsets {
                     self.committed.insert((name.clone(), partition.clone()), *offset);
                 }
@@ -595,7 +622,8 @@ impl Account {
 
     fn take_of_client(&mut self, node: &NodeName, event: &ClientEvent) {
         match event {
-            ClientEvent::Joined { generation, .. } => {
+            ClientEvent::Joined { generation, partitions } => {
+                self.assigned.extend(partitions.iter().map(|it| (node.clone(), it.topic.clone())));
                 self.consumer(node).joined = Some(*generation)
             }
             ClientEvent::LeftGroup { .. } | ClientEvent::WentSilent { .. } => {
@@ -616,9 +644,11 @@ impl Account {
     fn take_of_program(&mut self, node: &NodeName, event: &ProgramEvent) {
         match event {
             ProgramEvent::Polled { records } => {
+                // The fetches of a real program do not show whether its application is busy.
+                let is_simulated = !self.work.programs.contains_key(machine_of(node));
                 let consumer = self.consumer(node);
-                consumer.busy = !records.is_empty();
-                consumer.delivered |= consumer.busy;
+                consumer.busy = is_simulated && !records.is_empty();
+                consumer.delivered |= !records.is_empty();
                 for record in records {
                     if !consumer.given.contains(&record.partition) {
                         consumer.given.insert(record.partition.clone());
@@ -640,6 +670,16 @@ impl Watcher for Progress {
     fn note(&self, event: &Event) {
         let mut account = self.account.lock();
         account.take(event);
-        account.watch_program(event);
+        if let Some(TrialEvent::Step { step, .. }) = event.kind.trial()
+            && !is_harmless(&self.plan.steps[*step].action)
+        {
+            account.first_fault.get_or_insert(Instant::from_nanos(event.at));
+        }
     }
+}
+
+/// True if the action neither stops nor disturbs anything.
+pub(crate) fn is_harmless(action: &Action) -> bool {
+    use Action::{AlterConfig, CreateTopic, Describe, Note, Start};
+    matches!(action, Note | Describe | Start { .. } | CreateTopic { .. } | AlterConfig { .. })
 }

@@ -1,0 +1,186 @@
+//! Observes what a real program waits for and which addresses it fails to reach.
+//!
+//! None of this is in the history. The runner uses it to decide whether a program may still act, and whether it is set up
+//! wrongly.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use retrial_env::{Address, Instant, Lock};
+use retrial_history::NodeName;
+use retrial_kernel::{Observer, Output, Timer, Writer};
+use retrial_sim::World;
+
+/// The first bytes of a TLS handshake: its record type and major version (RFC 8446, 5.1).
+const TLS_HANDSHAKE: [u8; 2] = [0x16, 0x03];
+
+/// A longer timeout stands for "forever".
+const LONGEST_TIMER: Duration = Duration::from_secs(23 * 3600);
+
+/// The most unreachable targets that are kept for one machine.
+const MOST_TARGETS: usize = 32;
+
+/// The observations about all real programs of a trial; cheap to clone.
+#[derive(Clone, Default)]
+pub struct Probes(Arc<Lock<BTreeMap<NodeName, Probe>>>);
+
+/// The observations about one machine. Connections and timers are those of its current process.
+#[derive(Default)]
+pub struct Probe {
+    /// True if it has tried to open any connection.
+    pub has_connected: bool,
+    /// True if it has tried to connect to a broker.
+    pub has_found_broker: bool,
+    /// True if it began a TLS handshake with a broker.
+    pub uses_tls: bool,
+    pub unreachable: Vec<Target>,
+    /// The timed waits of its threads, when all of them last waited.
+    pub timers: Vec<TimedWait>,
+    connections: BTreeMap<u64, Connection>,
+}
+
+/// A name that does not resolve, or an address at which nothing listens.
+pub struct Target {
+    pub host: String,
+    /// `None` for a name, whose lookup fails before the port is used.
+    pub port: Option<u16>,
+    /// The time of the first attempt.
+    pub since: Instant,
+}
+
+/// A thread that waits with a timeout.
+pub struct TimedWait {
+    pub began: Instant,
+    pub due: Instant,
+    /// True if it waits only for the time to pass.
+    pub is_sleep: bool,
+}
+
+struct Connection {
+    to: Address,
+    has_sent: bool,
+    /// When the program first sent something after it last received.
+    waits_since: Option<Instant>,
+}
+
+impl Probes {
+    /// Returns an observer for a new process of the machine, which passes everything on to `inner`.
+    pub fn attach(
+        &self,
+        node: &NodeName,
+        brokers: &[Address],
+        world: &World,
+        inner: Arc<dyn Observer>,
+    ) -> Arc<dyn Observer> {
+        self.with(node, |probe| {
+            probe.connections.clear();
+            probe.timers.clear();
+        });
+        let (probes, node, world) = (self.clone(), node.clone(), world.clone());
+        Arc::new(Probing { probes, node, brokers: brokers.to_vec(), world, inner })
+    }
+
+    /// Calls `access` with the observations about a machine.
+    pub fn with<T>(&self, node: &NodeName, access: impl FnOnce(&mut Probe) -> T) -> T {
+        access(self.0.lock().entry(node.clone()).or_default())
+    }
+}
+
+impl Probe {
+    /// Returns the peer of each request without a response, with the time at which it was sent.
+    pub fn open_requests(&self) -> impl Iterator<Item = (&Address, Instant)> {
+        self.connections.values().filter_map(|it| Some((&it.to, it.waits_since?)))
+    }
+
+    fn add_unreachable(&mut self, host: &str, port: Option<u16>, since: Instant) {
+        let is_known = self.unreachable.iter().any(|it| it.host == host && it.port == port);
+        if !is_known && self.unreachable.len() < MOST_TARGETS {
+            self.unreachable.push(Target { host: host.to_owned(), port, since });
+        }
+    }
+}
+
+struct Probing {
+    probes: Probes,
+    node: NodeName,
+    brokers: Vec<Address>,
+    world: World,
+    inner: Arc<dyn Observer>,
+}
+
+impl Probing {
+    fn update(&self, change: impl FnOnce(&mut Probe, Instant)) {
+        self.probes.with(&self.node, |probe| change(probe, self.world.now()));
+    }
+}
+
+impl Observer for Probing {
+    fn is_alive(&self) -> bool {
+        self.inner.is_alive()
+    }
+
+    fn printed(&self, by: Writer, output: Output, bytes: &[u8]) {
+        self.inner.printed(by, output, bytes);
+    }
+
+    fn connected(&self, connection: u64, to: &Address) {
+        self.update(|probe, now| {
+            probe.has_connected = true;
+            if self.brokers.contains(to) {
+                probe.has_found_broker = true;
+            } else if to.host == "localhost" || self.brokers.iter().any(|it| it.host == to.host) {
+                // The first bytes show that something listens there.
+                probe.add_unreachable(&to.host, Some(to.port), now);
+            }
+            let opened = Connection { to: to.clone(), has_sent: false, waits_since: None };
+            probe.connections.insert(connection, opened);
+        });
+        self.inner.connected(connection, to);
+    }
+
+    fn sent(&self, connection: u64, bytes: &[u8]) {
+        self.update(|probe, now| {
+            let Some(open) = probe.connections.get_mut(&connection) else { return };
+            open.waits_since.get_or_insert(now);
+            if !std::mem::replace(&mut open.has_sent, true) {
+                let to = &open.to;
+                probe.uses_tls |= bytes.starts_with(&TLS_HANDSHAKE) && self.brokers.contains(to);
+                probe.unreachable.retain(|it| it.host != to.host || it.port != Some(to.port));
+            }
+        });
+        self.inner.sent(connection, bytes);
+    }
+
+    fn received(&self, connection: u64, bytes: &[u8]) {
+        self.update(|probe, _| {
+            if let Some(open) = probe.connections.get_mut(&connection) {
+                open.waits_since = None;
+            }
+        });
+        self.inner.received(connection, bytes);
+    }
+
+    fn disconnected(&self, connection: u64) {
+        self.update(|probe, _| drop(probe.connections.remove(&connection)));
+        self.inner.disconnected(connection);
+    }
+
+    fn unreachable(&self, host: &str, port: Option<u16>) {
+        self.update(|probe, now| probe.add_unreachable(host, port, now));
+    }
+
+    fn idles(&self, timers: &mut dyn Iterator<Item = Timer>) {
+        self.update(|probe, now| {
+            let finite = timers.filter(|timer| timer.remaining < LONGEST_TIMER);
+            probe.timers.clear();
+            probe.timers.extend(finite.map(|timer| TimedWait {
+                began: Instant::default() + now.since(Instant::default() + timer.elapsed),
+                due: now + timer.remaining,
+                is_sleep: timer.is_sleep,
+            }));
+        });
+    }
+
+    fn escaped(&self, how: &str) {
+        self.inner.escaped(how);
+    }
+}

@@ -1,0 +1,231 @@
+//! Decides how long a trial waits for real programs, and which of them it cuts off when it stops waiting.
+//!
+//! A trial waits while a program has pending work, until nothing has made progress for `run.idle-timeout`. A program that
+//! evidently could still act then is cut off, and its unfinished work is unknown. Any other one has lost what it has not
+//! done.
+
+use std::time::Duration;
+
+use retrial_env::Instant;
+use retrial_history::{NodeName, TrialEvent};
+use retrial_plan::Span;
+use retrial_types::TopicPartition;
+
+use super::work::{Process, Program, machine_of};
+use super::{Account, Progress};
+use crate::cluster::Machines;
+use crate::programs::TimedWait;
+
+const IDLE_TIMEOUT_KEY: &str = "run.idle-timeout";
+
+/// How long a member that has done everything is still watched for duplicates.
+const LINGER: Duration = Duration::from_secs(5);
+
+/// The same if it may repeat work: it holds a record that is already done, a call has failed, or it has not committed.
+const LINGER_IN_DOUBT: Duration = Duration::from_secs(60);
+
+/// The time within which a thread that wakes up shows what it does.
+const REACTION: Duration = Duration::from_secs(1);
+
+impl Progress {
+    /// True if the plan has real programs, and nothing has made progress for `run.idle-timeout`.
+    pub(super) fn is_idle(&self, account: &Account, now: Instant) -> bool {
+        let last = account.advance.last_change().max(account.work.last_progress);
+        self.plan.has_programs() && now >= last + self.plan.idle_timeout()
+    }
+
+    /// Returns the work that a real program has pending, apart from records that its group has not received yet.
+    pub(super) fn in_hand(
+        &self,
+        account: &Account,
+        node: &str,
+        machines: &Machines,
+    ) -> Option<String> {
+        let programs = &account.work.programs;
+        let (node, program) = programs.get_key_value(node).filter(|_| machines.is_up(node))?;
+        let process = &program.process;
+        if !process.sends.is_empty() {
+            return Some(format!("{node} has {} unacknowledged sends", process.sends.len()));
+        }
+        let Some(group) = &program.group else {
+            return Some(format!("{node} has not sent everything"));
+        };
+        if let Some((partition, offset, _)) = account.work.groups.get(group)?.undone.first() {
+            return Some(format!("{group} has received {partition}@{offset} and not finished it"));
+        }
+        if let Some(service) = self.called_service(node) {
+            return Some(format!("{node} waits for a response from {service}"));
+        }
+        // The process may have further groups, and topics that the scenario does not name, such as retry topics.
+        let clients = account.consumers.iter().filter(|(client, _)| machine_of(client) == &**node);
+        for (client, consumer) in clients {
+            let log = self.log(account, client, machines);
+            for partition in consumer.positions.keys() {
+                if let Some(unread) = account.partition_pending(partition, &[&**client], log) {
+                    return Some(unread);
+                }
+            }
+        }
+        let (client, partition) = account.uncommitted_by(group, process, true)?;
+        Some(format!("{client} has not committed all of {partition}"))
+    }
+
+    /// Returns a simulated service that has not responded to a call of the program.
+    fn called_service(&self, node: &NodeName) -> Option<String> {
+        self.probes.with(node, |probe| {
+            let mut hosts = probe.open_requests().map(|(to, _)| &to.host);
+            let services = &self.plan.services;
+            hosts.find(|host| services.get(*host).is_some_and(|it| it.real.is_none())).cloned()
+        })
+    }
+
+    /// True while a member that has nothing pending may still repeat an effect.
+    pub(crate) fn lingers(&self, machines: &Machines) -> bool {
+        let mut account = self.account.lock();
+        let now = machines.world.now();
+        if self.is_idle(&account, now) {
+            return false;
+        }
+        let members = account.work.programs.iter().filter(|(node, _)| machines.is_up(node));
+        let ends = members.filter_map(|(node, it)| self.lingers_until(&account, node, it));
+        // A timer disappears when it fires, before its thread has acted.
+        account.lingers_until = ends.fold(account.lingers_until, Instant::max);
+        now < account.lingers_until
+    }
+
+    fn lingers_until(
+        &self,
+        account: &Account,
+        node: &NodeName,
+        program: &Program,
+    ) -> Option<Instant> {
+        let process = &program.process;
+        let active = process.last_active.max(process.started);
+        let is_in_doubt = !process.hand.is_empty()
+            || account.uncommitted_by(program.group.as_ref()?, process, false).is_some();
+        let least = if is_in_doubt { LINGER_IN_DOUBT } else { LINGER };
+        // A program that flushes periodically gets two more periods.
+        let usual = active + least.max(2 * program.longest_silence);
+        let retry = process.last_error.map(|failed| failed + LINGER_IN_DOUBT);
+        let last_timer = self.probes.with(node, |probe| {
+            let timers = probe.timers.iter().filter(|timer| process.may_act_on(timer));
+            let timers = timers.filter(|timer| timer.began <= active + REACTION);
+            let dues = timers.map(|timer| timer.due + REACTION);
+            dues.filter(|due| *due < active + self.plan.idle_timeout()).max()
+        });
+        [Some(usual), retry, last_timer].into_iter().flatten().max()
+    }
+
+    /// Returns the events that say what was pending when the idle timeout passed, and which programs it cuts off.
+    pub(crate) fn idle_events(&self, machines: &Machines) -> Vec<TrialEvent> {
+        let account = self.account.lock();
+        let mut events = Vec::new();
+        if !self.is_idle(&account, machines.world.now()) {
+            return events;
+        }
+        let mut first = None;
+        for (node, program) in &account.work.programs {
+            let pending = self.program_pending(&account, node, program, machines);
+            let is_pending = pending.is_some() || !program.process.hand.is_empty();
+            first = first.or(pending);
+            if is_pending
+                && machines.is_up(node)
+                && let Some(what) = self.could_still_act(&account, node, program, machines)
+            {
+                let (client, key) = (node.clone(), IDLE_TIMEOUT_KEY.into());
+                events.push(TrialEvent::CutOff { client, what: what.into(), key });
+            }
+        }
+        let timeout = Span(self.plan.idle_timeout());
+        let idle = first.map(|what| format!("no progress for {timeout}: {what}").into());
+        idle.map(|what| TrialEvent::IdleTimeout { what }).into_iter().chain(events).collect()
+    }
+
+    /// Returns the work that a program or its group has pending.
+    fn program_pending(
+        &self,
+        account: &Account,
+        node: &NodeName,
+        program: &Program,
+        machines: &Machines,
+    ) -> Option<String> {
+        self.in_hand(account, node, machines).or_else(|| {
+            let group = program.group.as_ref()?;
+            let pending = self.group_pending(account, group, machines);
+            pending.or_else(|| self.group_unsettled(account, group, machines))
+        })
+    }
+
+    /// Returns the evidence that an idle program may yet finish its work.
+    fn could_still_act(
+        &self,
+        account: &Account,
+        node: &NodeName,
+        program: &Program,
+        machines: &Machines,
+    ) -> Option<String> {
+        let (now, timeout) = (machines.world.now(), self.plan.idle_timeout());
+        let process = &program.process;
+        let waits = self.probes.with(node, |probe| {
+            // A long poll is open all the time, but each one only briefly.
+            let mut requests = probe.open_requests();
+            if let Some((to, since)) = requests.find(|(_, since)| now >= *since + timeout / 2) {
+                return Some(format!(
+                    "it has waited for a response from {} since {since}",
+                    to.host
+                ));
+            }
+            // Shorter timers have fired without any progress.
+            let mut timers = probe.timers.iter().filter(|timer| process.may_act_on(timer));
+            let timer =
+                timers.find(|timer| timer.due > now && timer.due - timer.began >= timeout)?;
+            Some(format!("one of its threads sleeps until {}", timer.due))
+        });
+        if waits.is_some() {
+            return waits;
+        }
+        if process.in_transaction && account.open_transaction(machines).is_some() {
+            return Some("its transaction is still open".into());
+        }
+        let name = program.group.as_ref()?;
+        let is_crash_loop = now < process.started + timeout / 2;
+        if is_crash_loop || account.is_outside(name, node) {
+            return None;
+        }
+        let group = account.work.groups.get(name)?;
+        let (partition, offset, _) = process.hand.keys().find(|place| {
+            let (partition, offset, _) = place;
+            group.is_undone(place) && account.committed(name, partition) <= *offset
+        })?;
+        Some(format!("it holds {partition}@{offset}, which it has neither finished nor committed"))
+    }
+}
+
+impl Process {
+    /// True unless the timer looks like housekeeping of a runtime or library: a timed wait for another thread that began
+    /// before the process received the records that it holds.
+    fn may_act_on(&self, timer: &TimedWait) -> bool {
+        timer.is_sleep || self.hand.values().any(|received| *received <= timer.began)
+    }
+}
+
+impl Account {
+    /// Returns a consumer of the process and a partition of which it has received more than its group has committed.
+    /// `is_member` selects the consumers that have joined their group, or the others, which may never commit.
+    fn uncommitted_by<'a>(
+        &self,
+        group: &str,
+        process: &'a Process,
+        is_member: bool,
+    ) -> Option<&'a (NodeName, TopicPartition)> {
+        let found = process.received.iter().find(|((client, partition), next)| {
+            let group = client.split_once('+').map_or(group, |(_, own)| own);
+            self.consumers.get(client).is_some_and(|consumer| {
+                consumer.joined.is_some() == is_member
+                    && consumer.positions.contains_key(partition)
+                    && self.committed(group, partition) < **next
+            })
+        });
+        found.map(|(key, _)| key)
+    }
+}

@@ -1,0 +1,237 @@
+//! Recognises real programs that are set up wrongly, so that their trial tests nothing.
+//!
+//! Programs also look up names and topics that they do not need. So a symptom counts only if it is unambiguous, or if the
+//! program has not got to work for a while, or at the end, if it leaves work unfinished.
+
+use std::time::Duration;
+
+use retrial_env::Instant;
+use retrial_history::{NodeName, PROGRAM_FAILED};
+use retrial_plan::{Cause, EventName, Expectation, Plan, Start, Trigger};
+
+use super::work::{Program, machine_of};
+use super::{Account, Progress};
+use crate::cluster::{Machines, Status};
+use crate::programs::{Probe, Target};
+
+/// How long a program may look for brokers at a wrong address without trying a right one.
+const FINDS_BROKER_WITHIN: Duration = Duration::from_secs(10);
+
+/// The start of a process. It includes restarts while something that the program needs is not there yet.
+const STARTS_WITHIN: Duration = Duration::from_secs(30);
+
+/// A real program, as the checks for set-up errors see it.
+struct Suspect<'a> {
+    progress: &'a Progress,
+    account: &'a Account,
+    machines: &'a Machines,
+    node: &'a NodeName,
+    program: &'a Program,
+    /// True if the trial has stopped waiting for it.
+    is_final: bool,
+}
+
+impl Progress {
+    /// Returns the first machine whose set-up error is certain by now, with that error. `is_final` is true when the trial waits no longer.
+    pub(crate) fn setup_error(
+        &self,
+        machines: &Machines,
+        is_final: bool,
+    ) -> Option<(NodeName, String)> {
+        let account = &*self.account.lock();
+        account.work.programs.iter().find_map(|(node, program)| {
+            machines.status(node).filter(|status| *status != Status::Waiting)?;
+            let suspect = Suspect { progress: self, account, machines, node, program, is_final };
+            let what = self.probes.with(node, |probe| suspect.of_connections(probe));
+            let what = what.or_else(|| suspect.of_start()).or_else(|| suspect.of_subscription())?;
+            Some((node.clone(), what))
+        })
+    }
+
+    /// Returns the last lines that a real program printed.
+    pub(crate) fn last_output(&self, node: &str) -> Vec<String> {
+        let account = self.account.lock();
+        let lines = account.work.programs.get(node).into_iter().flat_map(|it| &it.output);
+        lines.map(ToString::to_string).collect()
+    }
+}
+
+impl Suspect<'_> {
+    fn plan(&self) -> &Plan {
+        &self.progress.plan
+    }
+
+    fn now(&self) -> Instant {
+        self.machines.world.now()
+    }
+
+    /// True if its last process ended by itself.
+    fn has_ended(&self) -> bool {
+        let process = &self.program.process;
+        process.failure.is_some() || (process.has_exited && self.account.first_fault.is_none())
+    }
+
+    /// Returns a wrong address or handshake.
+    fn of_connections(&self, probe: &Probe) -> Option<String> {
+        if probe.uses_tls {
+            return Some(handshake("TLS"));
+        }
+        let is_lost = !probe.has_found_broker;
+        let wrong = probe.unreachable.iter().find_map(|target| {
+            let is_over = self.has_ended() || self.now() >= target.since + FINDS_BROKER_WITHIN;
+            // One client of the process may have the right address, and its producer a wrong one.
+            let is_stuck = self.is_final && !self.program.has_sent && self.leaves_work();
+            ((is_lost && is_over) || is_stuck).then(|| self.as_broker(target, is_lost))?
+        });
+        if let Some(address) = wrong {
+            return Some(format!(
+                "it looks for its brokers at {address}, which does not exist in the trial. Add `names = [\"{address}\"]` to \
+                 `[cluster]`, or let the program read KAFKA_BOOTSTRAP_SERVERS"
+            ));
+        }
+        let process = &self.program.process;
+        let timeout = self.plan().idle_timeout();
+        let sleeps = probe.timers.iter().any(|it| it.is_sleep && it.due - it.began >= timeout);
+        let is_idle = self.progress.is_idle(self.account, self.now()) && !sleeps;
+        let gave_up = (self.has_ended() && process.has_exited)
+            || (self.is_final && is_idle && process.failure.is_none());
+        (is_lost && gave_up && self.program.group.is_some()).then(|| {
+            format!(
+                "it never connected to a broker{}. Let the program read KAFKA_BOOTSTRAP_SERVERS, or add the address that it \
+                 uses to `names` in `[cluster]`",
+                unreachable(probe)
+            )
+        })
+    }
+
+    /// True if its group has received a record and not finished it, or if it is a producer.
+    fn leaves_work(&self) -> bool {
+        let group = self.program.group.as_ref().and_then(|it| self.account.work.groups.get(it));
+        group.is_none_or(|group| !group.undone.is_empty())
+    }
+
+    /// Returns `host:port` if the program evidently takes the target for a broker. The name alone is evidence only if the
+    /// program has found no broker.
+    fn as_broker(&self, target: &Target, is_lost: bool) -> Option<String> {
+        let (plan, host) = (self.plan(), &target.host);
+        let (command, env) = match &self.program.group {
+            Some(group) => plan.groups.get(&**group).map(|it| (&it.program, &it.env))?,
+            None => plan.producers.get(&**self.node).map(|it| (&it.program, &it.env))?,
+        };
+        let given = env.values().chain(command.iter().flatten()).map(String::as_str);
+        let mut texts = given.chain(self.program.output.iter().map(|line| &**line));
+        let port = target.port.or_else(|| texts.find_map(|text| port_after(host, text)));
+        let mut bootstrap = env.iter().filter(|(name, _)| name.contains("BOOTSTRAP"));
+        let is_named = bootstrap
+            .any(|(_, servers)| port.is_some() && port_after(host, servers) == port)
+            || (port.is_none() && ["kafka", "broker"].iter().any(|word| host.contains(word)));
+        let has_kafkas_port = port.is_some_and(|port| (9092..=9098).contains(&(port % 10_000)));
+        (has_kafkas_port || (is_lost && is_named))
+            .then(|| format!("{host}:{}", port.unwrap_or(9092)))
+    }
+
+    /// Returns a topic of the scenario to which its group has evidently not subscribed.
+    fn of_subscription(&self) -> Option<String> {
+        let Suspect { account, node, .. } = *self;
+        let group = self.program.group.as_deref().filter(|_| self.is_final)?;
+        account
+            .consumers
+            .get(node)?
+            .joined
+            .filter(|_| self.progress.is_idle(account, self.now()))?;
+        let members = &self.plan().groups.get(group)?.members;
+        let unread = account.subscriptions.get(group)?.iter().find(|topic| {
+            let mut assigned = account.assigned.iter().filter(|(_, it)| it.0 == **topic);
+            // A topic that appears later may be missed through a bug.
+            self.plan().topics.contains_key(&***topic)
+                && account.partitions(topic, self.plan()).iter().any(|it| account.end(it).0 > 0)
+                && !assigned.any(|(client, _)| members.iter().any(|it| it == machine_of(client)))
+        })?;
+        Some(format!(
+            "its group was never assigned a partition of `{unread}`. Subscribe to that topic in the program, or correct \
+             `topics` in `[groups.{group}]`"
+        ))
+    }
+
+    /// True if no real program waits for its first start.
+    fn all_started(&self) -> bool {
+        let mut nodes = self.account.work.programs.keys();
+        nodes.all(|node| self.machines.status(node) != Some(Status::Waiting))
+    }
+
+    /// Returns the failure of a program that dies at its start, unless a fault may be the reason or the plan expects it.
+    fn of_start(&self) -> Option<String> {
+        let process = &self.program.process;
+        let (failed, message) = process.failure.as_ref().filter(|_| !self.program.has_worked)?;
+        if *failed > process.started + STARTS_WITHIN || expects_failure(self.plan()) {
+            return None;
+        }
+        let first_failure = self.program.first_failure?;
+        if self.machines.is_returning(self.node)
+            && !(self.now() >= first_failure + STARTS_WITHIN && self.all_started())
+        {
+            return None;
+        }
+        self.progress.probes.with(self.node, |probe| {
+            let is_disturbed = self.account.first_fault.is_some_and(|at| at <= first_failure);
+            (!is_disturbed || !probe.has_connected).then(|| {
+                format!(
+                    "it failed at its start{}: {message}. Check `program` and `env`, and that the command runs in the \
+                     scenario's folder",
+                    unreachable(probe)
+                )
+            })
+        })
+    }
+}
+
+fn handshake(protocol: &str) -> String {
+    format!(
+        "it began a {protocol} handshake, but the brokers of a trial speak only PLAINTEXT. Set the program's \
+         security.protocol to PLAINTEXT for the trial, for example through `env`"
+    )
+}
+
+/// Returns ` (it could not reach a, b:80)`, or nothing.
+fn unreachable(probe: &Probe) -> String {
+    let targets = probe.unreachable.iter().map(|Target { host, port, .. }| match port {
+        Some(port) => format!("{host}:{port}"),
+        None => host.clone(),
+    });
+    let list = targets.collect::<Vec<_>>().join(", ");
+    if list.is_empty() { list } else { format!(" (it could not reach {list})") }
+}
+
+/// Returns the port in the first `host:port` of a text.
+fn port_after(host: &str, text: &str) -> Option<u16> {
+    text.match_indices(host).find_map(|(at, _)| {
+        let is_part = text[..at].ends_with(|c: char| c.is_alphanumeric() || ".-_".contains(c));
+        let rest = text[at + host.len()..].strip_prefix(':').filter(|_| !is_part)?;
+        rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+    })
+}
+
+/// True if the plan counts the failures of programs, names them as a cause, or waits for an error.
+fn expects_failure(plan: &Plan) -> bool {
+    let is_expected = plan.expectations.iter().any(|expectation| match expectation {
+        Expectation::Guarantee { causes, .. } => causes.contains(&Cause::ProgramFailed),
+        Expectation::Fact { name, .. } => name.as_deref() == Some(PROGRAM_FAILED),
+    });
+    let mut triggers = plan.steps.iter().map(|step| &step.trigger);
+    let producers = plan.producers.values().map(|producer| &producer.start);
+    let mut starts = producers.chain(plan.groups.values().map(|group| &group.start));
+    is_expected
+        || triggers.any(|it| matches!(it, Trigger::When { event: EventName::Error, .. }))
+        || starts.any(|it| matches!(it, Start::When { event: EventName::Error, .. }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::port_after;
+
+    #[test]
+    fn a_port_belongs_to_the_whole_host_name() {
+        assert_eq!(port_after("kafka", "my-kafka:1,kafka:29092/bootstrap: failed"), Some(29092));
+        assert_eq!(port_after("kafka", "kafka: no such host"), None);
+    }
+}
