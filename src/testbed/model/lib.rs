@@ -37,7 +37,8 @@ pub use records::{Acked, FinalLog};
 pub use shares::{Hold, ShareGroup, Told};
 pub use tenures::{Tenure, Tenures, withdrawal};
 pub use timelines::{
-    AcceptedCommit, Assignment, ConsumerTimeline, END, GroupTimeline, Incarnation, Incarnations,
-    Leadership, MachineState, OFFSETS_TOPIC, ReplicaLog, TRANSACTIONS_TOPIC, Timeline, Timelines,
+    AcceptedCommit, Assignment, BrokerState, ConsumerTimeline, END, GroupTimeline, Incarnation,
+    Incarnations, Leadership, MachineState, OFFSETS_TOPIC, ReplicaLog, TRANSACTIONS_TOPIC,
+    Timeline, Timelines,
 };
 pub use transactions::{Append, Promise, Transaction, Transactions};

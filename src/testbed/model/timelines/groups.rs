@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use retrial_history::{
-    ClientEvent, Event, EventKind, GroupChange, NodeName, OffsetReach, ProgramEvent,
+    ClientEvent, Event, EventId, EventKind, GroupChange, NodeName, OffsetReach, ProgramEvent,
+    TransactionResult,
 };
 use retrial_types::{Offset, SortedMap, TopicPartition};
 
@@ -44,6 +45,10 @@ pub struct GroupTimeline {
     pub is_rebalancing: Timeline<bool>,
     /// The accepted commits of each partition, by its name: they outlive the deletion of a topic.
     pub commits: SortedMap<TopicPartition, Timeline<AcceptedCommit>>,
+    /// The offsets that committed transactions brought into force, likewise.
+    pub transaction_commits: SortedMap<TopicPartition, Timeline<Offset>>,
+    /// Each generation that a coordinator completed or loaded, with its number of members.
+    pub generations: Timeline<(i32, usize)>,
     /// For a share group: the first unfinished offset of each partition, as its leader reported it.
     pub share_starts: SortedMap<TopicPartition, Timeline<Offset>>,
 }
@@ -57,6 +62,14 @@ impl GroupTimeline {
                     self.commits.entry(partition.clone()).or_default().set(event.id, commit);
                 }
             }
+            GroupChange::TransactionEnded {
+                result: TransactionResult::Commit, offsets, ..
+            } => {
+                for OffsetReach { partition, offset } in offsets {
+                    let commits = self.transaction_commits.entry(partition.clone()).or_default();
+                    commits.set(event.id, *offset);
+                }
+            }
             GroupChange::ShareLoaded { partition, start, .. }
             | GroupChange::ShareAdvanced { partition, start } => {
                 self.share_starts.entry(partition.clone()).or_default().set(event.id, *start);
@@ -64,11 +77,13 @@ impl GroupTimeline {
             _ if is_stale => {}
             GroupChange::MemberJoined { .. } => self.coordinator.set(event.id, event.node.clone()),
             GroupChange::RebalanceStarted { .. } => self.is_rebalancing.set(event.id, true),
-            GroupChange::Loaded { .. } => {
+            GroupChange::Loaded { generation, members, .. } => {
+                self.generations.set(event.id, (*generation, members.len()));
                 self.coordinator.set(event.id, event.node.clone());
                 self.is_rebalancing.set(event.id, false);
             }
             GroupChange::Generation { generation, members, owners } => {
+                self.generations.set(event.id, (*generation, members.len()));
                 self.coordinator.set(event.id, event.node.clone());
                 self.assign(event, *generation, members, owners, None);
             }
@@ -77,6 +92,26 @@ impl GroupTimeline {
             }
             _ => {}
         }
+    }
+
+    /// Returns the latest offset that was committed for the partition, with or without a transaction, and its event.
+    pub fn last_committed(&self, partition: &TopicPartition) -> Option<(EventId, Offset)> {
+        let plain = self.commits.get(partition).and_then(|it| it.changes().last());
+        let transactional =
+            self.transaction_commits.get(partition).and_then(|it| it.changes().last());
+        plain.map(|(event, commit)| (*event, commit.offset)).max(transactional.copied())
+    }
+
+    /// Returns the latest state by Kafka's name; `None` if no coordinator has reported one.
+    pub fn state(&self) -> Option<&'static str> {
+        let (since, is_rebalancing) = self.is_rebalancing.changes().last()?;
+        let reconciles = self.assignments.changes().last().is_some_and(|(event, _)| event == since);
+        Some(match (is_rebalancing, self.generations.now()) {
+            (true, _) if reconciles => "Reconciling",
+            (true, _) => "PreparingRebalance",
+            (false, None | Some((_, 0))) => "Empty",
+            (false, Some(_)) => "Stable",
+        })
     }
 
     fn assign(
@@ -109,6 +144,11 @@ pub struct ConsumerTimeline {
 }
 
 impl ConsumerTimeline {
+    /// Returns the latest position of each partition that it reads.
+    pub fn reading(&self) -> impl Iterator<Item = (&TopicPartition, Offset)> {
+        self.positions.iter().filter_map(|(partition, it)| Some((partition, (*it.now()?)?)))
+    }
+
     pub(super) fn is_changed_by(kind: &EventKind) -> bool {
         use ClientEvent::{Joined, LeftGroup, Lost, PositionSet, Revoked, WentSilent};
         matches!(

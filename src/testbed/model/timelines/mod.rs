@@ -13,4 +13,4 @@ pub use coordinators::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 pub use groups::{AcceptedCommit, Assignment, ConsumerTimeline, GroupTimeline};
 pub use partitions::{Incarnation, Incarnations, Leadership, ReplicaLog};
 pub use timeline::{END, Timeline};
-pub use whole::{MachineState, Timelines};
+pub use whole::{BrokerState, MachineState, Timelines};

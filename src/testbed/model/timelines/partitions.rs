@@ -4,7 +4,7 @@ use retrial_history::{
     ClusterEvent, Event, EventId, EventKind, FaultKind, LogChange, MachineEvent, NodeName,
     PartitionChange, ReplicaChange,
 };
-use retrial_types::{Offset, SortedMap, TopicPartition};
+use retrial_types::{Offset, SortedMap, SortedSet, TopicName, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
 use super::{END, Timeline};
@@ -46,6 +46,12 @@ pub struct Incarnation {
     pub logs: SortedMap<NodeName, ReplicaLog>,
     /// The offset after each batch that a leader appended.
     pub appended: Timeline<Offset>,
+    /// The highest high watermark that any replica has reported.
+    pub committed: Timeline<Offset>,
+    /// The highest leader epoch in which a broker has begun to lead. A single replica does not report it.
+    pub led_epoch: Timeline<i32>,
+    /// True while the leader waits for the controller's response to an ISR change.
+    pub awaits_isr_change: Timeline<bool>,
     /// The start of the log each time that retention or an operator moved it, ascending.
     starts: Timeline<Offset>,
 }
@@ -59,14 +65,36 @@ impl Incarnation {
                 self.assigned.set(event, replicas.clone());
             }
             PartitionChange::Elected { leader, epoch, .. } => {
+                self.awaits_isr_change.set(event, false);
                 self.leaders.set(event, Leadership { leader: leader.clone(), epoch: *epoch });
             }
             PartitionChange::IsrShrunk { isr, .. } | PartitionChange::IsrGrown { isr, .. } => {
+                // The leader's request is done or outdated, because it names an older partition epoch.
+                self.awaits_isr_change.set(event, false);
                 self.isr.set(event, isr.clone());
             }
             PartitionChange::ReplicasChanged { replicas } => {
                 self.assigned.set(event, replicas.clone());
             }
+        }
+    }
+
+    fn apply_to_replica(&mut self, event: &Event, change: &ReplicaChange) {
+        match change {
+            ReplicaChange::HighWatermark { offset } => {
+                self.log(&event.node).high_watermark.set(event.id, *offset);
+                if self.committed.now() < Some(offset) {
+                    self.committed.set(event.id, *offset);
+                }
+            }
+            ReplicaChange::Leads { epoch, .. } if self.led_epoch.now() < Some(epoch) => {
+                self.led_epoch.set(event.id, *epoch);
+            }
+            ReplicaChange::IsrChangeAsked { .. } => self.awaits_isr_change.set(event.id, true),
+            ReplicaChange::IsrConfirmed { .. } | ReplicaChange::IsrChangeRefused => {
+                self.awaits_isr_change.set(event.id, false);
+            }
+            _ => {}
         }
     }
 
@@ -151,6 +179,7 @@ impl Incarnation {
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Incarnations {
     of: HashMap<TopicPartition, Vec<Incarnation>>,
+    topics: SortedMap<TopicName, SortedSet<TopicPartition>>,
     /// Stands for partitions of which the history says nothing.
     whole: Incarnation,
 }
@@ -167,10 +196,11 @@ impl Incarnations {
             EventKind::Log { partition, change } => {
                 self.current(partition).apply_to_log(event, change);
             }
-            EventKind::Replica { partition, change: ReplicaChange::HighWatermark { offset } } => {
-                self.current(partition).log(&event.node).high_watermark.set(event.id, *offset);
+            EventKind::Replica { partition, change } => {
+                self.current(partition).apply_to_replica(event, change);
             }
             EventKind::Cluster(ClusterEvent::TopicDeleted { topic }) => {
+                self.topics.insert(TopicName::from(&**topic), SortedSet::new());
                 let of_topic = self.of.iter_mut().filter(|(it, _)| it.topic.as_str() == &**topic);
                 for last in of_topic.filter_map(|(_, all)| all.last_mut()) {
                     last.deleted.get_or_insert(event.id);
@@ -190,6 +220,7 @@ impl Incarnations {
     }
 
     fn create(&mut self, partition: &TopicPartition, event: EventId) {
+        self.topics.entry(partition.topic.clone()).or_default().insert(partition.clone());
         let all = self.of.entry(partition.clone()).or_default();
         match all.last_mut() {
             // A broker may open its log before the creation is reported.
@@ -229,6 +260,16 @@ impl Incarnations {
             .collect();
         existing.sort_unstable_by_key(|(partition, _)| *partition);
         existing
+    }
+
+    /// Returns the latest partitions of each topic that exists or existed. A deleted topic has none.
+    pub fn topics(&self) -> &SortedMap<TopicName, SortedSet<TopicPartition>> {
+        &self.topics
+    }
+
+    /// Returns the latest deletion of a partition of this name.
+    pub fn last_deletion(&self, partition: &TopicPartition) -> Option<EventId> {
+        self.of.get(partition)?.iter().rev().find_map(|incarnation| incarnation.deleted)
     }
 
     /// Returns all incarnations of all partitions, in no order.

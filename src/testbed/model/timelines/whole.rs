@@ -2,11 +2,16 @@
 
 use std::sync::Arc;
 
-use retrial_history::{Event, EventId, EventKind, History, Loss, MachineEvent, NodeName};
+use retrial_history::{
+    ClusterEvent, Event, EventId, EventKind, History, Loss, MachineEvent, NodeName, ReplicaChange,
+};
 use retrial_types::SortedMap;
 
 use super::groups::{ConsumerTimeline, GroupTimeline};
 use super::{coordinators::Coordinators, partitions::Incarnations, timeline::Timeline};
+
+/// The log of the metadata quorum.
+const METADATA_TOPIC: &str = "__cluster_metadata";
 
 /// The state of a machine's process.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -19,11 +24,26 @@ pub enum MachineState {
     Stopped(Loss),
 }
 
+/// The state of a broker at the controller.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum BrokerState {
+    /// Its machine has stopped or started since it registered.
+    Gone,
+    /// It is registered, and leads nothing.
+    Fenced,
+    /// It is registered and unfenced.
+    Serving,
+}
+
 /// The state of a trial after each of its events.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Timelines {
     /// Each machine that has started.
     pub machines: SortedMap<NodeName, Timeline<MachineState>>,
+    /// Each broker that has registered.
+    pub brokers: SortedMap<NodeName, Timeline<BrokerState>>,
+    /// The node that last began to lead the metadata log.
+    pub controller: Timeline<NodeName>,
     /// Leaders, ISRs and logs of all partitions.
     pub incarnations: Incarnations,
     /// Each group, as its coordinators see it.
@@ -49,6 +69,12 @@ impl Timelines {
         self.coordinators.apply(event);
         match &event.kind {
             EventKind::Machine(change) => self.apply_to_machine(event, change),
+            EventKind::Cluster(decision) => self.apply_to_broker(event, decision),
+            EventKind::Replica { partition, change: ReplicaChange::Leads { .. } }
+                if partition.topic.as_str() == METADATA_TOPIC =>
+            {
+                self.controller.set(event.id, event.node.clone());
+            }
             EventKind::Group { group, change } => {
                 let is_stale = self.coordinators.is_replaced(group, &event.node);
                 self.stale.extend(is_stale.then_some(event.id));
@@ -61,6 +87,24 @@ impl Timelines {
         }
     }
 
+    fn apply_to_broker(&mut self, event: &Event, decision: &ClusterEvent) {
+        let (broker, state) = match decision {
+            ClusterEvent::BrokerRegistered { broker, .. } => {
+                let known = self.brokers.entry(broker.clone()).or_default();
+                return known.set(event.id, BrokerState::Fenced);
+            }
+            ClusterEvent::BrokerFenced { broker } => (broker, BrokerState::Fenced),
+            ClusterEvent::BrokerUnfenced { broker } => (broker, BrokerState::Serving),
+            ClusterEvent::TopicDeleted { .. } => return,
+        };
+        // The decision may be about the process before a restart.
+        if let Some(known) = self.brokers.get_mut(broker)
+            && known.now() != Some(&BrokerState::Gone)
+        {
+            known.set(event.id, state);
+        }
+    }
+
     fn apply_to_machine(&mut self, event: &Event, change: &MachineEvent) {
         let state = match change {
             MachineEvent::Started { .. } | MachineEvent::Resumed => MachineState::Up,
@@ -69,6 +113,11 @@ impl Timelines {
             _ => return,
         };
         self.machines.entry(event.node.clone()).or_default().set(event.id, state);
+        if let MachineEvent::Started { .. } | MachineEvent::Stopped { .. } = change
+            && let Some(broker) = self.brokers.get_mut(&event.node)
+        {
+            broker.set(event.id, BrokerState::Gone);
+        }
         if let Some(consumer) = self.consumers.get_mut(&event.node) {
             consumer.apply(event);
         }

@@ -13,13 +13,14 @@ use tokio::sync::Notify;
 use super::faults::{DiskFault, LinkFault, Strike};
 use super::{board::Board, roles, targets};
 use crate::cluster::{Machines, Placement};
-use crate::workload::Actors;
+use crate::workload::{Actors, Progress};
 
 /// The nemesis, shared between the recorder, which passes it events, and the task for timed steps.
 pub(crate) struct Nemesis {
     pub(super) machines: Machines,
     plan: Arc<Plan>,
     actors: Arc<Actors>,
+    progress: Arc<Progress>,
     placement: Placement,
     agenda: Lock<Agenda>,
     /// Notifies that the earliest time in `agenda` may have changed.
@@ -44,6 +45,7 @@ impl Nemesis {
         plan: Arc<Plan>,
         machines: Machines,
         actors: Arc<Actors>,
+        progress: Arc<Progress>,
         placement: Placement,
         healthy: LinkOptions,
     ) -> Self {
@@ -54,6 +56,7 @@ impl Nemesis {
             machines,
             plan,
             actors,
+            progress,
             agenda: Lock::new(agenda),
             changed: Notify::new(),
             trial: "trial".into(),
@@ -173,10 +176,11 @@ impl Nemesis {
             NodeRef::Step(step) => {
                 self.agenda.lock().acted_on.get(step).cloned().unwrap_or_default()
             }
-            role => self
-                .machines
-                .recorder
-                .with(|history| roles::resolve(role, &self.placement, history)),
+            role => self.machines.recorder.with(|history| {
+                self.progress.with_timelines(|timelines| {
+                    roles::resolve(role, &self.placement, history, timelines)
+                })
+            }),
         }
     }
 

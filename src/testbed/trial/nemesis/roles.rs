@@ -1,10 +1,8 @@
-//! Finds the machines that have a role now, from the history: leader, follower, ISR, group coordinator, active
+//! Finds the machines that have a role now: leader, follower, ISR, group coordinator, active
 //! controller.
 
-use retrial_coordinator::TRANSACTIONS_TOPIC;
-use retrial_history::{
-    GroupChange, History, NodeName, PartitionChange, ProgramEvent, ReplicaChange,
-};
+use retrial_history::{History, NodeName, ProgramEvent};
+use retrial_model::{TRANSACTIONS_TOPIC, Timelines};
 use retrial_plan::NodeRef;
 use retrial_types::{TopicPartition, partition_of_key};
 
@@ -12,24 +10,32 @@ use crate::cluster::Placement;
 
 /// Returns the machines that have a role, or none, for example before the first member joins a group. Several machines
 /// come in the order of replicas, an ISR's leader first. Before a partition exists, its roles follow from the plan.
-pub(super) fn resolve(node: &NodeRef, placement: &Placement, history: &History) -> Vec<NodeName> {
-    let roles = Roles { placement, history };
+pub(super) fn resolve(
+    node: &NodeRef,
+    placement: &Placement,
+    history: &History,
+    timelines: &Timelines,
+) -> Vec<NodeName> {
+    let roles = Roles { placement, timelines };
     match node {
         NodeRef::Name(name) => vec![name.as_str().into()],
         NodeRef::Leader(partition) => roles.leader(partition).into_iter().collect(),
         NodeRef::Follower(partition) => roles.followers(partition).take(1).collect(),
         NodeRef::Followers(partition) => roles.followers(partition).collect(),
         NodeRef::Isr(partition) => roles.isr(partition),
-        NodeRef::Controller => controller(history).into_iter().collect(),
+        NodeRef::Controller => timelines.controller.now().into_iter().cloned().collect(),
         NodeRef::Standby => {
-            let active = controller(history);
+            let active = timelines.controller.now();
             let others = placement.voters().into_iter();
-            others.filter(|voter| Some(voter) != active.as_ref()).take(1).collect()
+            others.filter(|voter| Some(voter) != active).take(1).collect()
         }
         NodeRef::Voters => placement.voters(),
-        NodeRef::Coordinator(name) => match transactions_of(name, history) {
+        NodeRef::Coordinator(name) => match transactions_of(name, history, timelines) {
             Some(partition) => roles.leader(&partition).into_iter().collect(),
-            None => coordinator(name, history).into_iter().collect(),
+            None => {
+                let group = timelines.groups.get(name.as_str());
+                group.and_then(|group| group.coordinator.now()).into_iter().cloned().collect()
+            }
         },
         // The nemesis resolves these itself.
         NodeRef::Step(_) => Vec::new(),
@@ -39,18 +45,13 @@ pub(super) fn resolve(node: &NodeRef, placement: &Placement, history: &History) 
 /// The roles in partitions.
 struct Roles<'a> {
     placement: &'a Placement,
-    history: &'a History,
+    timelines: &'a Timelines,
 }
 
 impl Roles<'_> {
     fn leader(&self, of: &TopicPartition) -> Option<NodeName> {
-        let leader = last_change(self.history, of, |change| match change {
-            PartitionChange::Created { leader, .. } | PartitionChange::Elected { leader, .. } => {
-                Some(leader.clone())
-            }
-            _ => None,
-        });
-        leader.unwrap_or_else(|| self.placement.leader(of))
+        let elected = self.timelines.incarnations.last(of).leaders.now();
+        elected.map_or_else(|| self.placement.leader(of), |it| it.leader.clone())
     }
 
     fn followers(&self, of: &TopicPartition) -> impl Iterator<Item = NodeName> {
@@ -60,21 +61,12 @@ impl Roles<'_> {
     }
 
     fn replicas(&self, of: &TopicPartition) -> Vec<NodeName> {
-        let replicas = last_change(self.history, of, |change| match change {
-            PartitionChange::Created { replicas, .. }
-            | PartitionChange::ReplicasChanged { replicas } => Some(replicas.clone()),
-            _ => None,
-        });
+        let replicas = self.timelines.incarnations.last(of).assigned.now().cloned();
         replicas.unwrap_or_else(|| self.placement.replicas(of))
     }
 
     fn isr(&self, of: &TopicPartition) -> Vec<NodeName> {
-        let isr = last_change(self.history, of, |change| match change {
-            PartitionChange::Created { isr, .. }
-            | PartitionChange::IsrShrunk { isr, .. }
-            | PartitionChange::IsrGrown { isr, .. } => Some(isr.clone()),
-            _ => None,
-        });
+        let isr = self.timelines.incarnations.last(of).isr.now().cloned();
         let mut isr = isr.unwrap_or_else(|| self.placement.replicas(of));
         let leader = self.leader(of);
         isr.sort_by_key(|member| Some(member) != leader.as_ref());
@@ -82,30 +74,13 @@ impl Roles<'_> {
     }
 }
 
-/// Returns the value from the last change of the partition that has one.
-fn last_change<T>(
-    history: &History,
-    of: &TopicPartition,
-    value: impl Fn(&PartitionChange) -> Option<T>,
-) -> Option<T> {
-    history.events.iter().rev().find_map(|event| match event.kind.partition_change() {
-        Some((partition, change)) if partition == of => value(change),
-        _ => None,
-    })
-}
-
-/// Returns the leader of the metadata log.
-fn controller(history: &History) -> Option<NodeName> {
-    let last = history.events.iter().rev().find(|event| match event.kind.replica() {
-        Some((partition, ReplicaChange::Leads { .. })) => crate::watch::is_metadata(partition),
-        _ => false,
-    })?;
-    Some(last.node.clone())
-}
-
 /// Returns the partition of `__transaction_state` that has the client's `transactional.id`
 /// (`TransactionStateManager.partitionFor`).
-fn transactions_of(client: &str, history: &History) -> Option<TopicPartition> {
+fn transactions_of(
+    client: &str,
+    history: &History,
+    timelines: &Timelines,
+) -> Option<TopicPartition> {
     let mut of_client = history.events.iter().rev().filter(|event| *event.node == *client);
     let id = of_client.find_map(|event| match event.kind.program() {
         Some(ProgramEvent::TransactionsInitialised { transactional_id, .. }) => {
@@ -113,26 +88,7 @@ fn transactions_of(client: &str, history: &History) -> Option<TopicPartition> {
         }
         _ => None,
     })?;
-    let created = history.events.iter().filter(|event| match event.kind.partition_change() {
-        Some((partition, PartitionChange::Created { .. })) => {
-            partition.topic.as_str() == TRANSACTIONS_TOPIC
-        }
-        _ => false,
-    });
-    let partitions = i32::try_from(created.count()).ok()?;
-    (partitions > 0)
-        .then(|| TopicPartition::new(TRANSACTIONS_TOPIC, partition_of_key(id, partitions)))
-}
-
-fn coordinator(group: &str, history: &History) -> Option<NodeName> {
-    let last = history.events.iter().rev().find(|event| match event.kind.group() {
-        Some((
-            joined,
-            GroupChange::MemberJoined { .. }
-            | GroupChange::Generation { .. }
-            | GroupChange::Loaded { .. },
-        )) => **joined == *group,
-        _ => false,
-    })?;
-    Some(last.node.clone())
+    let partitions = timelines.incarnations.topics().get(TRANSACTIONS_TOPIC)?.len();
+    let partitions = i32::try_from(partitions).ok().filter(|count| *count > 0)?;
+    Some(TopicPartition::new(TRANSACTIONS_TOPIC, partition_of_key(id, partitions)))
 }

@@ -134,13 +134,6 @@ impl Drive {
         let (actors, orders) = Actors::new(&plan);
         let actors = Arc::new(actors);
         let placement = Placement::of(&plan);
-        let nemesis = Arc::new(Nemesis::new(
-            Arc::clone(&plan),
-            machines.clone(),
-            Arc::clone(&actors),
-            placement.clone(),
-            link_options(&plan),
-        ));
         let addresses: Vec<Address> = bootstrap(&plan);
         let watches = Watches::default();
         add_services(&plan, &machines, &watches);
@@ -155,6 +148,14 @@ impl Drive {
         let progress = Arc::new(recorder.with(|history| {
             Progress::new(Arc::clone(&plan), &history.setup, probes, Arc::clone(&written))
         }));
+        let nemesis = Arc::new(Nemesis::new(
+            Arc::clone(&plan),
+            machines.clone(),
+            Arc::clone(&actors),
+            Arc::clone(&progress),
+            placement.clone(),
+            link_options(&plan),
+        ));
         recorder.watch(Arc::clone(&progress) as _);
         recorder.watch(Arc::clone(&nemesis) as _);
         let trial: NodeName = "trial".into();

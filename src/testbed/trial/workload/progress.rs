@@ -1,26 +1,23 @@
 //! Tells from the history's events when a trial has become quiet.
 
+mod account;
 mod programs;
 mod setup_errors;
 mod work;
 
-use std::{borrow::Cow, cell::RefCell, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use retrial_coordinator::OFFSETS_TOPIC;
 use retrial_env::{Instant, Lock};
-use retrial_history::{
-    ClientEvent, ClusterEvent, Event, EventKind, GroupChange, LogChange, MachineEvent, NodeName,
-    OffsetReach, PartitionChange, ProgramEvent, ReplicaChange, Setup, TransactionResult,
-    TrialEvent, Watcher,
-};
+use retrial_history::{Event, NodeName, Setup, TrialEvent, Watcher};
+use retrial_model::{BrokerState, END, Timelines};
 use retrial_plan::{Action, ClientLibrary, Plan, Start};
-use retrial_types::{Offset, SortedMap, SortedSet, TopicName, TopicPartition};
+use retrial_types::{SortedMap, SortedSet, TopicPartition};
 use retrial_wire::Written;
 
-use self::work::{Work, machine_of};
-use super::advance::{Advance, Patience};
-use super::healing::Healing;
-use super::remainder::{Remainder, patience};
+use self::account::{Account, Log};
+use self::work::Work;
+use super::advance::Patience;
+use super::remainder::patience;
 use crate::cluster::{Machines, Status};
 use crate::programs::Probes;
 
@@ -43,86 +40,6 @@ struct Transactions {
     since: Lock<Option<Instant>>,
 }
 
-#[derive(Default)]
-struct Account {
-    log_ends: SortedMap<TopicPartition, Offset>,
-    committed: SortedMap<(Arc<str>, TopicPartition), Offset>,
-    /// The first record that each share group has not finished, as the partition's leader knows it.
-    share_starts: SortedMap<(Arc<str>, TopicPartition), Offset>,
-    /// Partitions of each topic that exists or existed: steps may add some, or delete them all.
-    topics: SortedMap<TopicName, SortedSet<TopicPartition>>,
-    /// The topics that each group reads.
-    subscriptions: SortedMap<Arc<str>, Vec<Arc<str>>>,
-    consumers: SortedMap<NodeName, Consumer>,
-    groups: SortedMap<Arc<str>, GroupAccount>,
-    /// When each broker last became leader of a partition of `__consumer_offsets`, as a count.
-    led_since: SortedMap<NodeName, u64>,
-    /// The newest leader epoch of each partition of `__consumer_offsets`.
-    offsets_epochs: SortedMap<i32, i32>,
-    healing: Healing,
-    advance: Advance,
-    work: Work,
-    /// Until when real programs are watched for duplicates.
-    lingers_until: Instant,
-    /// When the first step fired that can make a program fail.
-    first_fault: Option<Instant>,
-    /// True if the plan has transactions, or a real program has begun one.
-    has_transactions: bool,
-    /// The topics of which each client has had a partition.
-    assigned: SortedSet<(NodeName, TopicName)>,
-    /// The logs of leaders, if the trial has transactions.
-    remainders: RefCell<SortedMap<TopicPartition, Arc<Remainder>>>,
-}
-
-/// The state of a group, as its coordinator's events show it.
-#[derive(Default)]
-struct GroupAccount {
-    /// When its coordinator became leader, as in [`Account::led_since`].
-    coordinator_since: u64,
-    rebalancing: bool,
-    /// True if the rebalance is one of KIP-848.
-    reconciles: bool,
-    generation: i32,
-    /// Number of members in that generation.
-    members: usize,
-}
-
-impl GroupAccount {
-    /// Returns the state by Kafka's name.
-    fn state(&self) -> &'static str {
-        match (self.rebalancing, self.members) {
-            (true, _) if self.reconciles => "Reconciling",
-            (true, _) => "PreparingRebalance",
-            (false, 0) => "Empty",
-            (false, _) => "Stable",
-        }
-    }
-}
-
-/// Access to the logs of a trial with transactions.
-#[derive(Clone, Copy)]
-struct Log<'a> {
-    machines: &'a Machines,
-    /// True if the consumers get only committed records.
-    committed: bool,
-}
-
-/// The progress of one consumer.
-#[derive(Default)]
-struct Consumer {
-    positions: SortedMap<TopicPartition, Offset>,
-    /// True if the last poll returned records that may still be in hand.
-    busy: bool,
-    /// Number of records given to workers and not finished.
-    handed_off: u64,
-    /// True if it received a record since its last start.
-    delivered: bool,
-    /// Partitions of which it received a record.
-    given: SortedSet<TopicPartition>,
-    /// Its generation since its last start.
-    joined: Option<i32>,
-}
-
 impl Progress {
     pub(crate) fn new(
         plan: Arc<Plan>,
@@ -134,15 +51,7 @@ impl Progress {
         let committed_only = committed.map(|(name, _)| name.clone()).collect();
         let transactions =
             Transactions { committed_only, patience: patience(&plan), since: Lock::default() };
-        let subscriptions = setup.groups.iter().map(|(name, it)| (name.clone(), it.topics.clone()));
-        let account = Account {
-            advance: Advance::of(&plan),
-            work: Work::new(&plan, setup),
-            subscriptions: subscriptions.collect(),
-            has_transactions: plan.has_transactions(),
-            first_fault: (plan.network.loss > 0.0).then(Instant::default),
-            ..Account::default()
-        };
+        let account = Account::new(&plan, setup);
         let patience = Patience::of(&plan);
         Progress { plan, account: Lock::new(account), transactions, probes, written, patience }
     }
@@ -203,7 +112,7 @@ impl Progress {
         let account = self.account.lock();
         let now = machines.world.now();
         let is_stuck = self.patience.is_over(account.advance.last_change(), now);
-        let unsettled = account.groups.keys().filter_map(|name| {
+        let unsettled = account.timelines.groups.keys().filter_map(|name| {
             let what = self.group_unsettled(&account, name, machines)?;
             self.waits_for(&account, name, now).then_some((&**name, what))
         });
@@ -292,7 +201,8 @@ impl Progress {
     pub(crate) fn unsettled(&self, machines: &Machines) -> Option<String> {
         let account = self.account.lock();
         let now = machines.world.now();
-        let mut names = account.groups.keys().filter(|name| self.waits_for(&account, name, now));
+        let mut names =
+            account.timelines.groups.keys().filter(|name| self.waits_for(&account, name, now));
         names.find_map(|name| self.group_unsettled(&account, name, machines))
     }
 
@@ -304,16 +214,17 @@ impl Progress {
         name: &str,
         machines: &Machines,
     ) -> Option<String> {
-        let group = account.groups.get(name)?;
+        let state = account.timelines.groups.get(name)?.state()?;
         let members = &self.plan.groups.get(name)?.members;
         if let Some(member) = members.iter().find(|member| machines.is_leaving(member)) {
             return Some(format!("{member} is on its way out of {name}"));
         }
         match self.outsider(account, name, machines) {
-            Some(member) => {
-                Some(format!("{member} is not in {name}'s generation {}", group.generation))
-            }
-            None => group.rebalancing.then(|| format!("{name} is {}", group.state())),
+            Some(member) => Some(format!(
+                "{member} is not in {name}'s generation {}",
+                account.generation(name)?
+            )),
+            None => account.is_rebalancing(name).then(|| format!("{name} is {state}")),
         }
     }
 
@@ -329,340 +240,46 @@ impl Progress {
 
     /// True if the plan's brokers serve, and its topics exist.
     pub(crate) fn has_cluster(&self) -> bool {
-        let account = self.account.lock();
-        account.healing.serving() >= self.plan.cluster.brokers as usize
-            && self.plan.topics.keys().all(|topic| account.topics.contains_key(topic.as_str()))
+        self.with_timelines(|Timelines { brokers, incarnations, .. }| {
+            let serving = brokers.values().filter(|it| it.now() == Some(&BrokerState::Serving));
+            serving.count() >= self.plan.cluster.brokers as usize
+                && self.plan.topics.keys().all(|it| incarnations.topics().contains_key(it.as_str()))
+        })
+    }
+
+    /// Lends the state of the cluster and its clients. `look` must not record.
+    pub(crate) fn with_timelines<T>(&self, look: impl FnOnce(&Timelines) -> T) -> T {
+        look(&self.account.lock().timelines)
     }
 
     pub(crate) fn unhealed(&self) -> Option<String> {
-        self.account.lock().healing.open()
+        self.account.lock().unhealed()
     }
 
     pub(crate) fn leader(&self, partition: &TopicPartition) -> Option<NodeName> {
-        self.account.lock().healing.leader(partition).cloned()
+        self.account.lock().leader(partition).cloned()
     }
 
     pub(crate) fn leaderless(&self) -> SortedSet<TopicPartition> {
-        self.account.lock().healing.leaderless()
+        self.with_timelines(|timelines| {
+            let existing = timelines.incarnations.existing(END).into_iter();
+            let leaderless = existing.filter(|(_, it)| it.leader_at(END).is_none());
+            leaderless.map(|(partition, _)| partition.clone()).collect()
+        })
     }
 
     /// Returns each group's state by Kafka's name, from its coordinator's events.
     pub(crate) fn group_states(&self, machines: &Machines) -> Vec<(Arc<str>, &'static str)> {
         let account = self.account.lock();
-        let states = account.groups.iter().map(|(name, group)| {
+        let states = account.timelines.groups.iter().filter_map(|(name, group)| {
+            let state = group.state()?;
             // Apache Kafka writes a classic group only when its rebalance is over.
             let is_hidden = self.plan.run.apache_kafka.is_some()
-                && !group.rebalancing
+                && !account.is_rebalancing(name)
                 && self.outsider(&account, name, machines).is_some();
-            (name.clone(), if is_hidden { "Unknown" } else { group.state() })
+            Some((name.clone(), if is_hidden { "Unknown" } else { state }))
         });
         states.collect()
-    }
-}
-
-impl Account {
-    fn group_pending(
-        &self,
-        name: &str,
-        plan: &Plan,
-        machines: &Machines,
-        log: Option<Log<'_>>,
-    ) -> Option<String> {
-        let group = &plan.groups[name];
-        if let Some(member) = group.members.iter().find(|member| machines.is_returning(member)) {
-            return Some(format!("{member} starts again soon"));
-        }
-        let members = group.members.iter().map(String::as_str);
-        let live: Vec<&str> = members.filter(|member| machines.is_up(member)).collect();
-        if live.is_empty() {
-            return None;
-        }
-        if group.share.is_some() {
-            return self.share_pending(name, plan, &live, log);
-        }
-        let commits = group.app.steps.iter().any(|step| step.commits());
-        let auto = !commits
-            && !group.is_program()
-            && group.members.iter().any(|member| group.auto_commits(member));
-        // librdkafka and kafkajs commit offsets of records only, not positions without any.
-        let only_given = matches!(group.client, ClientLibrary::Librdkafka | ClientLibrary::Kafkajs);
-        for topic in &self.subscriptions[name] {
-            for partition in self.partitions(topic, plan).iter() {
-                if let Some(reason) = self.partition_pending(partition, &live, log) {
-                    return Some(format!("{name}: {reason}"));
-                }
-                let given = !only_given || self.was_given(partition, &live);
-                if auto && given && self.uncommitted(name, partition, &live) {
-                    return Some(format!("{name} has not committed all of {partition}"));
-                }
-            }
-        }
-        None
-    }
-
-    /// Returns why a share group is not finished: a record is in flight or unread, or a member is still at work.
-    fn share_pending(
-        &self,
-        name: &str,
-        plan: &Plan,
-        live: &[&str],
-        log: Option<Log<'_>>,
-    ) -> Option<String> {
-        for topic in &self.subscriptions[name] {
-            for partition in self.partitions(topic, plan).iter() {
-                let start = self.share_starts.get(&(name.into(), partition.clone()));
-                let start = start.copied().unwrap_or_default();
-                let end = self.end(partition);
-                let is_unread = log.filter(|_| start < end).and_then(|log| {
-                    Some(self.remainder(partition, log.machines)?.is_unread(start, log.committed))
-                });
-                if is_unread.unwrap_or(start < end) {
-                    return Some(format!("{name} is at {start} of {end} in {partition}"));
-                }
-            }
-        }
-        let busy = live.iter().find(|node| self.consumers.get(**node).is_some_and(|it| it.busy));
-        busy.map(|node| format!("{name}: {node} has records in hand"))
-    }
-
-    /// True if the group has a generation, and the member is not in it.
-    fn is_outside(&self, group: &str, member: &str) -> bool {
-        let joined = self.consumers.get(member).and_then(|consumer| consumer.joined);
-        self.groups.get(group).is_some_and(|group| joined != Some(group.generation))
-    }
-
-    /// Returns the group's committed offset; 0 without one.
-    fn committed(&self, group: &str, partition: &TopicPartition) -> Offset {
-        self.committed.get(&(Arc::from(group), partition.clone())).copied().unwrap_or_default()
-    }
-
-    /// Returns the partitions that a subscription to the topic reads.
-    fn partitions(&self, topic: &str, plan: &Plan) -> Cow<'_, SortedSet<TopicPartition>> {
-        self.topics.get(topic).map(Cow::Borrowed).unwrap_or_else(|| {
-            let planned = plan.topics.get(topic).map_or(0, |topic| topic.partitions as i32);
-            Cow::Owned((0..planned).map(|number| TopicPartition::new(topic, number)).collect())
-        })
-    }
-
-    /// True if one of the group's topics exists.
-    fn has_topics(&self, group: &str, plan: &Plan) -> bool {
-        self.subscriptions[group].iter().any(|topic| !self.partitions(topic, plan).is_empty())
-    }
-
-    /// Forgets the topic, because another topic of that name begins from nothing.
-    fn delete(&mut self, topic: &str) {
-        self.topics.insert(TopicName::from(topic), SortedSet::new());
-        self.log_ends.retain(|partition, _| partition.topic.as_str() != topic);
-        self.committed.retain(|(_, partition), _| partition.topic.as_str() != topic);
-        self.share_starts.retain(|(_, partition), _| partition.topic.as_str() != topic);
-        // Consumers keep their positions, and continue from them if the topic is created again.
-    }
-
-    /// Returns why the partition is not finished: these consumers have not reached its end, or still hold records of
-    /// it. In a trial with transactions, `log` shows what they can read.
-    fn partition_pending(
-        &self,
-        partition: &TopicPartition,
-        live: &[&str],
-        log: Option<Log<'_>>,
-    ) -> Option<String> {
-        let owner = live.iter().find_map(|node| {
-            let consumer = self.consumers.get(*node)?;
-            consumer.positions.contains_key(partition).then_some((consumer, node))
-        });
-        let Some((consumer, node)) = owner else {
-            return Some(format!("no member reads {partition}"));
-        };
-        let end = self.end(partition);
-        let position = consumer.positions[partition];
-        if position < end {
-            let is_unread = log.and_then(|log| {
-                let remainder = self.remainder(partition, log.machines)?;
-                Some(remainder.is_unread(position, log.committed))
-            });
-            if is_unread.unwrap_or(true) {
-                return Some(format!("{node} is at {position} of {end} in {partition}"));
-            }
-        }
-        if consumer.busy || consumer.handed_off > 0 {
-            return Some(format!("{node} has records in hand"));
-        }
-        None
-    }
-
-    fn open_transaction(&self, machines: &Machines) -> Option<&TopicPartition> {
-        let topics = self.topics.iter().filter(|(topic, _)| !topic.as_str().starts_with("__"));
-        topics.flat_map(|(_, partitions)| partitions).find(|partition| {
-            let remainder = self.remainder(partition, machines);
-            remainder.is_some_and(|it| it.has_open_transaction())
-        })
-    }
-
-    /// Returns the log of the partition's leader; `None` without one. The disk is read again only after a change.
-    fn remainder(&self, partition: &TopicPartition, machines: &Machines) -> Option<Arc<Remainder>> {
-        let leader = self.healing.leader(partition)?;
-        let disk = machines.world.disk(leader);
-        let mut known = self.remainders.borrow_mut();
-        if let Some(remainder) = known.get(partition)
-            && remainder.is_of(leader, &disk, partition)
-        {
-            return Some(Arc::clone(remainder));
-        }
-        let remainder = Arc::new(Remainder::read(leader, &disk, partition));
-        known.insert(partition.clone(), Arc::clone(&remainder));
-        Some(remainder)
-    }
-
-    /// Returns the end of the partition for its readers.
-    fn end(&self, partition: &TopicPartition) -> Offset {
-        let end = self.healing.end(partition).or_else(|| self.log_ends.get(partition).copied());
-        end.unwrap_or_default()
-    }
-
-    /// True if one of these consumers received a record of the partition since its last start.
-    fn was_given(&self, partition: &TopicPartition, live: &[&str]) -> bool {
-        let mut consumers = live.iter().filter_map(|node| self.consumers.get(*node));
-        consumers.any(|consumer| consumer.given.contains(partition))
-    }
-
-    /// True if auto-commit has not caught up with the delivered records.
-    fn uncommitted(&self, group: &str, partition: &TopicPartition, live: &[&str]) -> bool {
-        let mut consumers = live.iter().filter_map(|node| self.consumers.get(*node));
-        let is_delivered = consumers
-            .any(|consumer| consumer.delivered && consumer.positions.contains_key(partition));
-        is_delivered && self.committed(group, partition) < self.end(partition)
-    }
-
-    /// Returns the group for an event of its coordinator `node`; `None` if another broker has taken the group over. A
-    /// replaced coordinator may continue for a while, and its decisions are in no log.
-    fn group(&mut self, node: &NodeName, name: &Arc<str>) -> Option<&mut GroupAccount> {
-        let since = self.led_since.get(node).copied().unwrap_or_default();
-        let group = self.groups.entry(Arc::clone(name)).or_default();
-        let is_deposed = since < group.coordinator_since;
-        group.coordinator_since = group.coordinator_since.max(since);
-        (!is_deposed).then_some(group)
-    }
-
-    fn consumer(&mut self, node: &NodeName) -> &mut Consumer {
-        self.consumers.entry(node.clone()).or_default()
-    }
-
-    fn take(&mut self, event: &Event) {
-        self.healing.take(event);
-        self.advance.take(event);
-        self.work.take(event);
-        let node = &event.node;
-        match &event.kind {
-            EventKind::Log { partition, change } => {
-                let end = match change {
-                    LogChange::Appended { base_offset, records, transaction, .. } => {
-                        self.has_transactions |= transaction.is_some();
-                        *base_offset + i64::from(*records)
-                    }
-                    LogChange::Recovered { end, .. } => *end,
-                    _ => return,
-                };
-                self.log_ends.insert(partition.clone(), end);
-            }
-            EventKind::Partition { partition, change: PartitionChange::Created { .. } } => {
-                self.topics.entry(partition.topic.clone()).or_default().insert(partition.clone());
-            }
-            EventKind::Cluster(ClusterEvent::TopicDeleted { topic }) => self.delete(topic),
-            EventKind::Replica { partition, change: ReplicaChange::Leads { epoch, .. } }
-                if partition.topic.as_str() == OFFSETS_TOPIC =>
-            {
-                // A broker that is behind with the metadata leads in epochs that are over.
-                let newest = self.offsets_epochs.entry(partition.partition).or_insert(*epoch);
-                if *epoch < *newest {
-                    return;
-                }
-                *newest = *epoch;
-                let turn = self.led_since.values().max().map_or(1, |last| last + 1);
-                self.led_since.insert(node.clone(), turn);
-            }
-            EventKind::Group { group, change } => self.take_of_group(node, group, change),
-            EventKind::Client(event) => self.take_of_client(node, event),
-            EventKind::Program(event) => self.take_of_program(node, event),
-            EventKind::Machine(MachineEvent::Stopped { .. }) => {
-                *self.consumer(node) = Consumer::default()
-            }
-            _ => {}
-        }
-    }
-
-    fn take_of_group(&mut self, node: &NodeName, name: &Arc<str>, change: &GroupChange) {
-        match change {
-            GroupChange::OffsetsCommitted { offsets, .. }
-            | GroupChange::TransactionEnded {
-                offsets, result: TransactionResult::Commit, ..
-            } => {
-                for OffsetReach { partition, offset } in offsets {
-                    self.committed.insert((name.clone(), partition.clone()), *offset);
-                }
-            }
-            GroupChange::ShareLoaded { partition, start, .. }
-            | GroupChange::ShareAdvanced { partition, start } => {
-                self.share_starts.insert((name.clone(), partition.clone()), *start);
-            }
-            GroupChange::RebalanceStarted { .. } | GroupChange::Reconciling { .. } => {
-                let Some(group) = self.group(node, name) else { return };
-                group.reconciles = matches!(change, GroupChange::Reconciling { .. });
-                group.rebalancing = true;
-            }
-            GroupChange::Generation { generation, members, .. }
-            | GroupChange::Loaded { generation, members, .. } => {
-                let Some(group) = self.group(node, name) else { return };
-                group.rebalancing = false;
-                group.members = members.len();
-                group.generation = *generation;
-            }
-            _ => {}
-        }
-    }
-
-    fn take_of_client(&mut self, node: &NodeName, event: &ClientEvent) {
-        match event {
-            ClientEvent::Joined { generation, partitions } => {
-                self.assigned.extend(partitions.iter().map(|it| (node.clone(), it.topic.clone())));
-                self.consumer(node).joined = Some(*generation)
-            }
-            ClientEvent::LeftGroup { .. } | ClientEvent::WentSilent { .. } => {
-                self.consumer(node).joined = None
-            }
-            ClientEvent::PositionSet { partition, offset, .. } => {
-                let consumer = self.consumer(node);
-                consumer.given.remove(partition);
-                consumer.positions.insert(partition.clone(), *offset);
-            }
-            ClientEvent::Revoked { partitions } | ClientEvent::Lost { partitions } => {
-                self.consumer(node).positions.retain(|it, _| !partitions.contains(it));
-            }
-            _ => {}
-        }
-    }
-
-    fn take_of_program(&mut self, node: &NodeName, event: &ProgramEvent) {
-        match event {
-            ProgramEvent::Polled { records } => {
-                // The fetches of a real program do not show whether its application is busy.
-                let is_simulated = !self.work.programs.contains_key(machine_of(node));
-                let consumer = self.consumer(node);
-                consumer.busy = is_simulated && !records.is_empty();
-                consumer.delivered |= !records.is_empty();
-                for record in records {
-                    if !consumer.given.contains(&record.partition) {
-                        consumer.given.insert(record.partition.clone());
-                    }
-                    consumer.positions.insert(record.partition.clone(), record.offset + 1);
-                }
-            }
-            ProgramEvent::HandedOff { .. } => self.consumer(node).handed_off += 1,
-            ProgramEvent::Processed { .. } | ProgramEvent::ProcessingFailed { .. } => {
-                let consumer = self.consumer(node);
-                consumer.handed_off = consumer.handed_off.saturating_sub(1);
-            }
-            _ => {}
-        }
     }
 }
 

@@ -57,10 +57,11 @@ impl Progress {
             return Some(format!("{node} waits for a response from {service}"));
         }
         // The process may have further groups, and topics that the scenario does not name, such as retry topics.
-        let clients = account.consumers.iter().filter(|(client, _)| machine_of(client) == &**node);
+        let clients =
+            account.timelines.consumers.iter().filter(|(client, _)| machine_of(client) == &**node);
         for (client, consumer) in clients {
             let log = self.log(account, client, machines);
-            for partition in consumer.positions.keys() {
+            for (partition, _) in consumer.reading() {
                 if let Some(unread) = account.partition_pending(partition, &[&**client], log) {
                     return Some(unread);
                 }
@@ -220,11 +221,9 @@ impl Account {
     ) -> Option<&'a (NodeName, TopicPartition)> {
         let found = process.received.iter().find(|((client, partition), next)| {
             let group = client.split_once('+').map_or(group, |(_, own)| own);
-            self.consumers.get(client).is_some_and(|consumer| {
-                consumer.joined.is_some() == is_member
-                    && consumer.positions.contains_key(partition)
-                    && self.committed(group, partition) < **next
-            })
+            self.joined(client).is_some() == is_member
+                && self.position(client, partition).is_some()
+                && self.committed(group, partition) < **next
         });
         found.map(|(key, _)| key)
     }

@@ -9,7 +9,7 @@ use retrial_env::Instant;
 use retrial_history::{NodeName, PROGRAM_FAILED};
 use retrial_plan::{Cause, EventName, Expectation, Plan, Start, Trigger};
 
-use super::work::{Program, machine_of};
+use super::work::Program;
 use super::{Account, Progress};
 use crate::cluster::{Machines, Status};
 use crate::programs::{Probe, Target};
@@ -134,23 +134,27 @@ impl Suspect<'_> {
     fn of_subscription(&self) -> Option<String> {
         let Suspect { account, node, .. } = *self;
         let group = self.program.group.as_deref().filter(|_| self.is_final)?;
-        account
-            .consumers
-            .get(node)?
-            .joined
-            .filter(|_| self.progress.is_idle(account, self.now()))?;
-        let members = &self.plan().groups.get(group)?.members;
+        account.joined(node).filter(|_| self.progress.is_idle(account, self.now()))?;
+        let assignments = account.timelines.groups.get(group)?.assignments.changes();
         let unread = account.subscriptions.get(group)?.iter().find(|topic| {
-            let mut assigned = account.assigned.iter().filter(|(_, it)| it.0 == **topic);
+            let mut owners = assignments.iter().flat_map(|(_, it)| &it.owners);
             // A topic that appears later may be missed through a bug.
             self.plan().topics.contains_key(&***topic)
                 && account.partitions(topic, self.plan()).iter().any(|it| account.end(it).0 > 0)
-                && !assigned.any(|(client, _)| members.iter().any(|it| it == machine_of(client)))
+                && !self.has_read(topic)
+                && !owners.any(|(partition, _)| partition.topic.0 == **topic)
         })?;
         Some(format!(
             "its group was never assigned a partition of `{unread}`. Subscribe to that topic in the program, or correct \
              `topics` in `[groups.{group}]`"
         ))
+    }
+
+    /// True if any real program has had a position in the topic.
+    fn has_read(&self, topic: &str) -> bool {
+        let Account { timelines, work, .. } = self.account;
+        let real = timelines.consumers.iter().filter(|(node, _)| work.programs.contains_key(*node));
+        real.flat_map(|(_, it)| it.positions.keys()).any(|it| it.topic.as_str() == topic)
     }
 
     /// True if no real program waits for its first start.

@@ -1,0 +1,324 @@
+//! Queries the model's timelines for what consumers have left to read and commit.
+
+use std::{borrow::Cow, cell::RefCell, sync::Arc};
+
+use retrial_env::Instant;
+use retrial_history::{
+    ClientEvent, Event, EventId, EventKind, LogChange, NodeName, ProgramEvent, Setup,
+};
+use retrial_model::{END, Timelines};
+use retrial_plan::{ClientLibrary, Plan};
+use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
+
+use super::work::{Work, machine_of};
+use crate::cluster::Machines;
+use crate::workload::{advance::Advance, healing::unhealed, remainder::Remainder};
+
+/// The state of a trial so far.
+#[derive(Default)]
+pub(super) struct Account {
+    pub timelines: Timelines,
+    /// The topics that each group reads.
+    pub subscriptions: SortedMap<Arc<str>, Vec<Arc<str>>>,
+    pub advance: Advance,
+    pub work: Work,
+    /// Until when real programs are watched for duplicates.
+    pub lingers_until: Instant,
+    /// When the first step fired that can make a program fail.
+    pub first_fault: Option<Instant>,
+    /// True if the plan has transactions, or a real program has begun one.
+    pub has_transactions: bool,
+    applications: SortedMap<NodeName, Application>,
+    /// True if the cluster was found healed, and no event has come since.
+    is_healed: bool,
+    /// The logs of leaders, if the trial has transactions.
+    remainders: RefCell<SortedMap<TopicPartition, Arc<Remainder>>>,
+}
+
+/// Access to the logs of a trial with transactions.
+#[derive(Clone, Copy)]
+pub(super) struct Log<'a> {
+    pub machines: &'a Machines,
+    /// True if the consumers get only committed records.
+    pub committed: bool,
+}
+
+/// The application around a simulated consumer, since its last start.
+#[derive(Default)]
+struct Application {
+    /// True if the last poll returned records that may still be in hand.
+    busy: bool,
+    /// Number of records given to workers and not finished.
+    handed_off: u64,
+    /// True if it received a record.
+    delivered: bool,
+    /// Partitions of which it received a record since their positions were set.
+    given: SortedSet<TopicPartition>,
+}
+
+impl Account {
+    pub(super) fn new(plan: &Plan, setup: &Setup) -> Self {
+        let subscriptions = setup.groups.iter().map(|(name, it)| (name.clone(), it.topics.clone()));
+        Account {
+            advance: Advance::of(plan),
+            work: Work::new(plan, setup),
+            subscriptions: subscriptions.collect(),
+            has_transactions: plan.has_transactions(),
+            first_fault: (plan.network.loss > 0.0).then(Instant::default),
+            ..Account::default()
+        }
+    }
+
+    pub(super) fn unhealed(&mut self) -> Option<String> {
+        let open = if self.is_healed { None } else { unhealed(&self.timelines) };
+        self.is_healed = open.is_none();
+        open
+    }
+
+    pub(super) fn group_pending(
+        &self,
+        name: &str,
+        plan: &Plan,
+        machines: &Machines,
+        log: Option<Log<'_>>,
+    ) -> Option<String> {
+        let group = &plan.groups[name];
+        if let Some(member) = group.members.iter().find(|member| machines.is_returning(member)) {
+            return Some(format!("{member} starts again soon"));
+        }
+        let members = group.members.iter().map(String::as_str);
+        let live: Vec<&str> = members.filter(|member| machines.is_up(member)).collect();
+        if live.is_empty() {
+            return None;
+        }
+        if group.share.is_some() {
+            return self.share_pending(name, plan, &live, log);
+        }
+        let commits = group.app.steps.iter().any(|step| step.commits());
+        let auto = !commits
+            && !group.is_program()
+            && group.members.iter().any(|member| group.auto_commits(member));
+        // librdkafka and kafkajs commit offsets of records only, not positions without any.
+        let only_given = matches!(group.client, ClientLibrary::Librdkafka | ClientLibrary::Kafkajs);
+        for topic in &self.subscriptions[name] {
+            for partition in self.partitions(topic, plan).iter() {
+                if let Some(reason) = self.partition_pending(partition, &live, log) {
+                    return Some(format!("{name}: {reason}"));
+                }
+                let given = !only_given || self.was_given(partition, &live);
+                if auto && given && self.uncommitted(name, partition, &live) {
+                    return Some(format!("{name} has not committed all of {partition}"));
+                }
+            }
+        }
+        None
+    }
+
+    /// Returns why a share group is not finished: a record is in flight or unread, or a member is still at work.
+    fn share_pending(
+        &self,
+        name: &str,
+        plan: &Plan,
+        live: &[&str],
+        log: Option<Log<'_>>,
+    ) -> Option<String> {
+        for topic in &self.subscriptions[name] {
+            for partition in self.partitions(topic, plan).iter() {
+                let group = self.timelines.groups.get(name);
+                let start = group.and_then(|it| it.share_starts.get(partition)?.changes().last());
+                let start = self.since_deletion(partition, start.copied());
+                let end = self.end(partition);
+                let is_unread = log.filter(|_| start < end).and_then(|log| {
+                    Some(self.remainder(partition, log.machines)?.is_unread(start, log.committed))
+                });
+                if is_unread.unwrap_or(start < end) {
+                    return Some(format!("{name} is at {start} of {end} in {partition}"));
+                }
+            }
+        }
+        let busy = live.iter().find(|node| self.applications.get(**node).is_some_and(|it| it.busy));
+        busy.map(|node| format!("{name}: {node} has records in hand"))
+    }
+
+    /// Returns the generation of a group, which is 0 during its first rebalance; `None` before that.
+    pub(super) fn generation(&self, group: &str) -> Option<i32> {
+        let group = self.timelines.groups.get(group).filter(|it| it.state().is_some())?;
+        Some(group.generations.now().map_or(0, |(generation, _)| *generation))
+    }
+
+    pub(super) fn is_rebalancing(&self, group: &str) -> bool {
+        self.timelines.groups.get(group).is_some_and(|it| it.is_rebalancing.now() == Some(&true))
+    }
+
+    /// Returns the generation that the consumer's process has joined.
+    pub(super) fn joined(&self, consumer: &str) -> Option<i32> {
+        *self.timelines.consumers.get(consumer)?.generation.now()?
+    }
+
+    /// Returns the consumer's position, if it reads the partition.
+    pub(super) fn position(&self, consumer: &str, partition: &TopicPartition) -> Option<Offset> {
+        *self.timelines.consumers.get(consumer)?.positions.get(partition)?.now()?
+    }
+
+    /// True if the group has a generation, and the member is not in it.
+    pub(super) fn is_outside(&self, group: &str, member: &str) -> bool {
+        self.generation(group).is_some_and(|generation| self.joined(member) != Some(generation))
+    }
+
+    /// Returns the group's committed offset; 0 without one.
+    pub(super) fn committed(&self, group: &str, partition: &TopicPartition) -> Offset {
+        let commit = self.timelines.groups.get(group).and_then(|it| it.last_committed(partition));
+        self.since_deletion(partition, commit)
+    }
+
+    /// Returns an offset that an event set, or 0 if the partition was deleted since: a recreated one starts empty.
+    fn since_deletion(&self, partition: &TopicPartition, set: Option<(EventId, Offset)>) -> Offset {
+        let deleted = self.timelines.incarnations.last_deletion(partition);
+        set.filter(|(event, _)| Some(*event) > deleted).map_or(Offset(0), |(_, offset)| offset)
+    }
+
+    /// Returns the leader of a partition that exists.
+    pub(super) fn leader(&self, partition: &TopicPartition) -> Option<&NodeName> {
+        let state = self.timelines.incarnations.last(partition);
+        state.leader_at(END).filter(|_| !state.is_deleted())
+    }
+
+    /// Returns the partitions that a subscription to the topic reads.
+    pub(super) fn partitions(
+        &self,
+        topic: &str,
+        plan: &Plan,
+    ) -> Cow<'_, SortedSet<TopicPartition>> {
+        self.timelines.incarnations.topics().get(topic).map(Cow::Borrowed).unwrap_or_else(|| {
+            let planned = plan.topics.get(topic).map_or(0, |topic| topic.partitions as i32);
+            Cow::Owned((0..planned).map(|number| TopicPartition::new(topic, number)).collect())
+        })
+    }
+
+    /// True if one of the group's topics exists.
+    pub(super) fn has_topics(&self, group: &str, plan: &Plan) -> bool {
+        self.subscriptions[group].iter().any(|topic| !self.partitions(topic, plan).is_empty())
+    }
+
+    /// Returns why the partition is not finished: these consumers have not reached its end, or still hold records of
+    /// it. In a trial with transactions, `log` shows what they can read.
+    pub(super) fn partition_pending(
+        &self,
+        partition: &TopicPartition,
+        live: &[&str],
+        log: Option<Log<'_>>,
+    ) -> Option<String> {
+        let owner = live.iter().find_map(|node| Some((node, self.position(node, partition)?)));
+        let Some((node, position)) = owner else {
+            return Some(format!("no member reads {partition}"));
+        };
+        let end = self.end(partition);
+        if position < end {
+            let is_unread = log.and_then(|log| {
+                let remainder = self.remainder(partition, log.machines)?;
+                Some(remainder.is_unread(position, log.committed))
+            });
+            if is_unread.unwrap_or(true) {
+                return Some(format!("{node} is at {position} of {end} in {partition}"));
+            }
+        }
+        let application = self.applications.get(*node)?;
+        (application.busy || application.handed_off > 0)
+            .then(|| format!("{node} has records in hand"))
+    }
+
+    pub(super) fn open_transaction(&self, machines: &Machines) -> Option<&TopicPartition> {
+        let topics = self
+            .timelines
+            .incarnations
+            .topics()
+            .iter()
+            .filter(|(topic, _)| !topic.as_str().starts_with("__"));
+        topics.flat_map(|(_, partitions)| partitions).find(|partition| {
+            let remainder = self.remainder(partition, machines);
+            remainder.is_some_and(|it| it.has_open_transaction())
+        })
+    }
+
+    /// Returns the log of the partition's leader; `None` without one. The disk is read again only after a change.
+    fn remainder(&self, partition: &TopicPartition, machines: &Machines) -> Option<Arc<Remainder>> {
+        let leader = self.leader(partition)?;
+        let disk = machines.world.disk(leader);
+        let mut known = self.remainders.borrow_mut();
+        if let Some(remainder) = known.get(partition)
+            && remainder.is_of(leader, &disk, partition)
+        {
+            return Some(Arc::clone(remainder));
+        }
+        let remainder = Arc::new(Remainder::read(leader, &disk, partition));
+        known.insert(partition.clone(), Arc::clone(&remainder));
+        Some(remainder)
+    }
+
+    /// Returns the end of the partition for its readers. Records that only other replicas than the leader took do not count.
+    pub(super) fn end(&self, partition: &TopicPartition) -> Offset {
+        let state = self.timelines.incarnations.last(partition);
+        let only = state.replicas().first().filter(|_| state.replicas().len() == 1);
+        let log = only.or(state.leader_at(END)).and_then(|node| state.logs.get(node));
+        let end = log.and_then(|log| log.end.changes().last()).or(state.appended.changes().last());
+        self.since_deletion(partition, end.copied())
+    }
+
+    /// True if one of these consumers received a record of the partition since its last start.
+    fn was_given(&self, partition: &TopicPartition, live: &[&str]) -> bool {
+        let mut applications = live.iter().filter_map(|node| self.applications.get(*node));
+        applications.any(|it| it.given.contains(partition))
+    }
+
+    /// True if auto-commit has not caught up with the delivered records.
+    fn uncommitted(&self, group: &str, partition: &TopicPartition, live: &[&str]) -> bool {
+        let is_delivered = live.iter().any(|node| {
+            self.applications.get(*node).is_some_and(|it| it.delivered)
+                && self.position(node, partition).is_some()
+        });
+        is_delivered && self.committed(group, partition) < self.end(partition)
+    }
+
+    pub(super) fn take(&mut self, event: &Event) {
+        self.timelines.apply(event);
+        self.advance.take(event);
+        self.work.take(event);
+        self.is_healed = false;
+        match &event.kind {
+            EventKind::Log { change: LogChange::Appended { transaction: Some(_), .. }, .. } => {
+                self.has_transactions = true;
+            }
+            // The fetches of a real program do not show whether its application is busy.
+            _ if self.work.programs.contains_key(machine_of(&event.node)) => {}
+            EventKind::Client(ClientEvent::PositionSet { partition, .. }) => {
+                self.applications.entry(event.node.clone()).or_default().given.remove(partition);
+            }
+            EventKind::Program(act) => {
+                self.applications.entry(event.node.clone()).or_default().take(act);
+            }
+            kind if kind.is_stop() => drop(self.applications.remove(&event.node)),
+            _ => {}
+        }
+    }
+}
+
+impl Application {
+    fn take(&mut self, event: &ProgramEvent) {
+        match event {
+            ProgramEvent::Polled { records } => {
+                self.busy = !records.is_empty();
+                self.delivered |= self.busy;
+                for record in records {
+                    if !self.given.contains(&record.partition) {
+                        self.given.insert(record.partition.clone());
+                    }
+                }
+            }
+            ProgramEvent::HandedOff { .. } => self.handed_off += 1,
+            ProgramEvent::Processed { .. } | ProgramEvent::ProcessingFailed { .. } => {
+                self.handed_off = self.handed_off.saturating_sub(1);
+            }
+            _ => {}
+        }
+    }
+}
