@@ -11,6 +11,7 @@ mod cleaning_crashes;
 mod clients;
 mod conformance;
 mod determinism;
+mod ending;
 mod examples;
 mod hostile;
 mod log_crashes;

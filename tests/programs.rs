@@ -11,7 +11,7 @@ use std::{
 };
 
 use retrial::testbed::{
-    checker::Trial,
+    checker::{Trial, TrialEnd},
     history::{ClientEvent, ClusterEvent, EventKind, FinalEvent, PROGRAM_FAILED, ProgramEvent},
     report::difference,
     scenario::Scenario,
@@ -123,11 +123,27 @@ fn a_program_first_starts_when_the_cluster_is_there() {
 #[test]
 fn a_program_that_cannot_start_is_restarted_ever_more_slowly() {
     let restart = "producers.shop.app.restart-after=1s";
-    let trial = run(&["producers.shop.program=['false']", restart], 1);
+    let waits = "[[step]]\nwhen = 'error'\ndo = 'note'\n";
+    let trial = run_with(waits, &["producers.shop.program=['false']", restart], 1);
     let failures = trial.history.events.iter().filter(|it| it.kind.is_error(PROGRAM_FAILED));
     let seconds: Vec<u64> = failures.map(|event| event.at / 1_000_000_000).collect();
     let pauses: Vec<u64> = seconds.windows(2).map(|pair| pair[1] - pair[0]).collect();
     assert_eq!(pauses[..9], [1, 1, 1, 2, 4, 8, 16, 30, 30]);
+}
+
+#[test]
+fn a_program_that_never_starts_is_a_set_up_error_unless_a_fault_explains_it() {
+    let missing = "producers.shop.program=['no-such-command']";
+    for changes in [&[missing][..], &[missing, "producers.shop.app.restart-after=1s"]] {
+        let trial = run(changes, 1);
+        let TrialEnd::SetupFailed { what, .. } = &trial.end else { panic!("{:?}", trial.end) };
+        assert!(what.contains("no-such-command could not be started"), "{what}");
+        assert!(trial.virtual_time < Duration::from_secs(60), "{:?}", trial.virtual_time);
+    }
+    let crash = "[[step]]\nat = '1s'\ndo = 'crash'\nnode = 'payments'\n";
+    let trial = run_with(crash, &["producers.shop.start='2s'"], 1);
+    assert!(told(&trial).last().unwrap().contains("exit code 1"), "{:?}", told(&trial));
+    assert_eq!(trial.end, TrialEnd::Finished);
 }
 
 #[test]

@@ -13,7 +13,7 @@ pub(super) fn sources() -> PathBuf {
 }
 
 /// Returns a Python with the packages of `requirements.txt`.
-pub(super) fn python() -> ToolPath {
+pub(crate) fn python() -> ToolPath {
     let requirements = sources().join("requirements.txt");
     let venv = prepared("python", &[&requirements], |directory| {
         run(Command::new("python3").args(["-m", "venv"]).arg(directory))?;

@@ -100,6 +100,21 @@ fn a_step_fires_before_anything_else_happens() {
     assert_eq!(events[fired + 1].kind.machine(), Some(&MachineEvent::Paused));
 }
 
+#[test]
+fn the_limit_cuts_off_members_that_wait_for_a_session_to_expire() {
+    let stop = r#"{ when = "joined", of = "billing/1", do = "stop", node = "billing/1" }"#;
+    let mut plan = Arc::unwrap_or_clone(plan(stop));
+    plan.run.limit = Some("2m".parse().unwrap());
+    let config = &mut plan.groups.get_mut("billing").unwrap().config;
+    config.insert("group.instance.id".into(), "m{i}".into());
+    config.insert("session.timeout.ms".into(), "1800000".into());
+    let trial = run_trial(&Arc::new(plan), None, 1);
+    let mut events = trial.history.events.iter().filter_map(|event| event.kind.trial());
+    assert!(events.any(|event| {
+        matches!(event, TrialEvent::CutOff { client, key, .. } if (&**client, &**key) == ("billing/2", "run.limit"))
+    }));
+}
+
 /// A task or machine that is left over would hold the plan.
 #[test]
 fn a_trial_leaves_nothing_in_memory() {

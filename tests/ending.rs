@@ -1,0 +1,112 @@
+//! When a trial with a real program ends, and what its history says about that.
+
+use std::{fs, path::Path, time::Duration};
+
+use retrial::testbed::{
+    checker::{Trial, TrialEnd},
+    history::{ProgramEvent, TrialEvent},
+    scenario::Scenario,
+    trial::run_trial,
+};
+
+use crate::clients::environment::{or_skip, python};
+
+/// Runs `patient.py` in a mode. Returns `None` if its client library cannot be installed.
+fn run(mode: &str, pause: u32, changes: &[&str]) -> Option<Trial> {
+    let python = or_skip("confluent-kafka", python())?;
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/programs");
+    let file = folder.join("patient.scenario.toml");
+    let mut overrides = vec![
+        format!("groups.billing.program=['{}', 'patient.py']", python.display()),
+        format!("groups.billing.env.MODE={mode}"),
+        format!("groups.billing.env.PAUSE='{pause}'"),
+    ];
+    overrides.extend(changes.iter().map(|change| (*change).to_owned()));
+    let bytes = fs::read(&file).unwrap();
+    let scenario = Scenario::load_bytes("patient", &file.to_string_lossy(), &bytes, &overrides);
+    Some(run_trial(&scenario.unwrap_or_else(|problems| panic!("\n{problems}")).plan, None, 1))
+}
+
+fn charges(trial: &Trial) -> usize {
+    let events = trial.history.events.iter();
+    events.filter(|it| matches!(it.kind.program(), Some(ProgramEvent::Processed { .. }))).count()
+}
+
+/// Returns `idle` for an idle timeout, and the key and the reason of each cut-off.
+fn endings(trial: &Trial) -> Vec<String> {
+    let endings = trial.history.events.iter().filter_map(|event| match event.kind.trial()? {
+        TrialEvent::IdleTimeout { .. } => Some("idle".to_owned()),
+        TrialEvent::CutOff { key, what, .. } => Some(format!("{key}: {what}")),
+        _ => None,
+    });
+    endings.collect()
+}
+
+#[test]
+fn a_trial_waits_for_work_in_hand_and_no_longer() {
+    // The mode, its pause, the number of charges, and the latest end in seconds.
+    let table = [
+        ("prompt", 0, 3, 20),
+        ("late", 100, 3, 320),
+        ("twice", 40, 4, 60),
+        ("telemetry", 45, 3, 70),
+    ];
+    for (mode, pause, expected, latest) in table {
+        let Some(trial) = run(mode, pause, &[]) else { return };
+        assert_eq!((&trial.end, charges(&trial)), (&TrialEnd::Finished, expected), "{mode}");
+        assert_eq!(endings(&trial), [""; 0], "{mode}");
+        assert!(
+            trial.virtual_time < Duration::from_secs(latest),
+            "{mode}: {:?}",
+            trial.virtual_time
+        );
+    }
+}
+
+#[test]
+fn only_a_program_that_could_still_act_is_cut_off() {
+    let idle = ["run.idle-timeout=30s"];
+    let table: [(&str, &[&str], &[&str]); 6] = [
+        ("drops", &idle, &["idle"]),
+        ("holds", &idle, &["idle", "run.idle-timeout: it holds orders-0@2"]),
+        ("late", &idle, &["idle", "run.idle-timeout: one of its threads sleeps"]),
+        ("calls", &idle, &["idle", "run.idle-timeout: it has waited for a response from payments"]),
+        ("late", &["run.limit=40s"], &["run.limit: billing has received orders-0@2"]),
+        ("late", &["run.end=20s", "run.heal=false"], &["run.end: billing has received orders-0@2"]),
+    ];
+    for (mode, changes, expected) in table {
+        let Some(trial) = run(mode, 1000, changes) else { return };
+        let endings = endings(&trial);
+        assert_eq!(endings.len(), expected.len(), "{mode}: {endings:?}");
+        let mut pairs = endings.iter().zip(expected);
+        assert!(pairs.all(|(one, start)| one.starts_with(start)), "{mode}: {endings:?}");
+    }
+}
+
+#[test]
+fn a_set_up_error_ends_the_trial_with_its_remedy() {
+    // The mode, a part of the message, and the latest end in seconds.
+    let table = [
+        ("wrong-name", "`names = [\"events.example:9093\"]`", 15),
+        ("localhost", "`names = [\"localhost:9092\"]`", 15),
+        ("wrong-producer", "`names = [\"localhost:9092\"]`", 70),
+        ("tls", "TLS handshake", 5),
+        ("dies", "exit code 1: DATABASE_URL is not set", 5),
+        ("wrong-topic", "never assigned a partition of `orders`", 70),
+    ];
+    for (mode, message, latest) in table {
+        let Some(trial) = run(mode, 0, &["run.idle-timeout=1m"]) else { return };
+        let TrialEnd::SetupFailed { client, what, output } = &trial.end else {
+            panic!("{mode}: {:?}", trial.end)
+        };
+        assert!(client == "billing/1" && what.contains(message), "{mode}: {what}");
+        assert!(
+            trial.virtual_time < Duration::from_secs(latest),
+            "{mode}: {:?}",
+            trial.virtual_time
+        );
+        if mode == "dies" {
+            assert_eq!(output, &["starting in mode dies", "DATABASE_URL is not set"]);
+        }
+    }
+}
