@@ -91,6 +91,9 @@ fn a_set_up_error_ends_the_trial_with_its_remedy() {
         ("localhost", "`names = [\"localhost:9092\"]`", 15),
         ("wrong-producer", "`names = [\"localhost:9092\"]`", 70),
         ("tls", "TLS handshake", 5),
+        ("sasl", "SASL handshake", 5),
+        ("missing-topic", "`[topics.order]`", 35),
+        ("wrong-group", "[groups.payments], not [groups.billing]", 35),
         ("dies", "exit code 1: DATABASE_URL is not set", 5),
         ("wrong-topic", "never assigned a partition of `orders`", 70),
     ];

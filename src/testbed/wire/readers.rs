@@ -181,7 +181,7 @@ impl Wire {
             return;
         };
         if let Some(expected) = &self.readers[0].group {
-            self.written.note_group(&self.machine, expected, group);
+            self.written.note_group(expected, group);
         }
         if reader > 0 {
             self.written.note_further(group, node, cursors.keys().map(|it| &it.topic.0));

@@ -255,6 +255,10 @@ impl Wire {
                 connection.keeps_batches |= !name.is_empty() && !name.contains("sarama");
                 None
             }
+            ApiKey::SaslHandshake => {
+                self.written.note_sasl(&self.machine);
+                None
+            }
             ApiKey::Metadata => Some(About::Metadata),
             ApiKey::CreateTopics => Some(About::CreateTopics(read(body, version)?)),
             ApiKey::Produce => self.produce(origin, &read(body, version)?),
@@ -308,7 +312,9 @@ impl Wire {
         let origin = &asked.origin;
         match asked.about {
             About::Metadata => {
-                self.topics.learn(&answer.read()?);
+                let response = answer.read()?;
+                self.topics.learn(&response);
+                self.written.note_metadata(&self.machine, &response);
                 for reader in &mut self.readers {
                     (0..reader.members.len()).for_each(|it| reader.take_given(it, &self.topics));
                 }

@@ -4,9 +4,10 @@
 use retrial_env::Lock;
 use std::{sync::Arc, time::Duration};
 
-use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
-use retrial_history::{GroupSetup, ProducerSetup, RecordId, Setup, TopicSetup, TrialEvent};
+use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, MetadataResponse};
+use retrial_history::{GroupSetup, ProducerSetup, RecordId, Setup, TopicSetup};
 use retrial_plan::EffectKind;
+use retrial_protocol::ResponseError;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -32,12 +33,16 @@ struct Known {
     longest_session: Duration,
     /// The `group.instance.id` of each machine that has one.
     instance_ids: SortedMap<Arc<str>, Arc<str>>,
-    /// The groups that the programs of each of the scenario's groups have used, each with a machine that did.
-    used_groups: SortedMap<Arc<str>, SortedMap<Arc<str>, Arc<str>>>,
+    /// The groups that the programs of each of the scenario's groups have used.
+    used_groups: SortedMap<Arc<str>, SortedSet<Arc<str>>>,
     /// The groups that programs have beside the one that the scenario gives them.
     further_groups: SortedMap<Arc<str>, FurtherGroup>,
     /// The topics that programs have created.
     topics: SortedMap<Arc<str>, CreatedTopic>,
+    /// The topics of which a broker has told each machine that they do not exist.
+    unknown_topics: SortedMap<Arc<str>, SortedSet<String>>,
+    /// The machines that have begun a SASL handshake.
+    with_sasl: SortedSet<Arc<str>>,
 }
 
 #[derive(Debug, Default)]
@@ -108,22 +113,40 @@ impl Written {
         self.0.lock().longest_session
     }
 
-    pub(crate) fn note_group(&self, machine: &Arc<str>, expected: &Arc<str>, used: &Arc<str>) {
+    pub(crate) fn note_group(&self, expected: &Arc<str>, used: &Arc<str>) {
         let mut known = self.0.lock();
         let groups = known.used_groups.entry(Arc::clone(expected)).or_default();
-        groups.insert(Arc::clone(used), Arc::clone(machine));
+        groups.insert(Arc::clone(used));
     }
 
-    /// Returns a set-up error if the programs of a group have used only groups of other names so far.
-    pub fn misnamed_group(&self) -> Option<TrialEvent> {
+    /// Returns a group that the programs of the scenario's group have used, if they have used only other groups so far.
+    pub fn used_instead_of(&self, group: &str) -> Option<Arc<str>> {
         let known = self.0.lock();
-        let mut groups = known.used_groups.iter();
-        let (named, used) = groups.find(|(named, used)| !used.contains_key(*named))?;
-        let (own, machine) = used.iter().next()?;
-        let what = format!(
-            "the program's group.id is {own}, so the scenario has to say [groups.{own}], not [groups.{named}]"
-        );
-        Some(TrialEvent::SetupFailed { client: Arc::clone(machine), what: what.into() })
+        let used = known.used_groups.get(group).filter(|used| !used.contains(group))?;
+        used.first().cloned()
+    }
+
+    pub(crate) fn note_metadata(&self, machine: &Arc<str>, response: &MetadataResponse) {
+        let code = ResponseError::UnknownTopicOrPartition.code();
+        let unknown = response.topics.iter().filter(|topic| topic.error_code == code);
+        for name in unknown.filter_map(|topic| topic.name.as_ref()) {
+            let mut known = self.0.lock();
+            known.unknown_topics.entry(Arc::clone(machine)).or_default().insert(name.to_string());
+        }
+    }
+
+    /// Returns the topics that did not exist when the machine asked for them.
+    pub fn unknown_topics(&self, machine: &str) -> Vec<String> {
+        self.0.lock().unknown_topics.get(machine).into_iter().flatten().cloned().collect()
+    }
+
+    pub(crate) fn note_sasl(&self, machine: &Arc<str>) {
+        self.0.lock().with_sasl.insert(Arc::clone(machine));
+    }
+
+    /// True if the machine has begun a SASL handshake with a broker.
+    pub fn uses_sasl(&self, machine: &str) -> bool {
+        self.0.lock().with_sasl.contains(machine)
     }
 
     pub(crate) fn note_further<'a>(

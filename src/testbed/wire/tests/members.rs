@@ -54,9 +54,9 @@ fn groups_with_one_client_id_and_topic_are_told_apart() {
 fn a_group_is_misnamed_until_the_program_joins_it() {
     let mut app = Process::new();
     app.rejoin("payments", "");
-    assert!(format!("{:?}", app.written.misnamed_group()).contains("[groups.payments]"));
+    assert_eq!(app.written.used_instead_of("billing").as_deref(), Some("payments"));
     app.on(2).rejoin("billing", "");
-    assert_eq!(app.written.misnamed_group(), None);
+    assert_eq!(app.written.used_instead_of("billing"), None);
 }
 
 /// Plays a heartbeat of KIP-848 and its response, each with an epoch and partitions. Returns the events of both.

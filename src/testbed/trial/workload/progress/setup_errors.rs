@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use retrial_env::Instant;
 use retrial_history::{NodeName, PROGRAM_FAILED};
-use retrial_plan::{Cause, EventName, Expectation, Plan, Start, Trigger};
+use retrial_plan::{Action, Cause, EventName, Expectation, Plan, Start, Trigger};
 
 use super::work::Program;
 use super::{Account, Progress};
@@ -43,6 +43,7 @@ impl Progress {
             machines.status(node).filter(|status| *status != Status::Waiting)?;
             let suspect = Suspect { progress: self, account, machines, node, program, is_final };
             let what = self.probes.with(node, |probe| suspect.of_connections(probe));
+            let what = what.or_else(|| suspect.missing_topic()).or_else(|| suspect.wrong_group());
             let what = what.or_else(|| suspect.of_start()).or_else(|| suspect.of_subscription())?;
             Some((node.clone(), what))
         })
@@ -75,6 +76,9 @@ impl Suspect<'_> {
     fn of_connections(&self, probe: &Probe) -> Option<String> {
         if probe.uses_tls {
             return Some(handshake("TLS"));
+        }
+        if self.progress.written.uses_sasl(self.node) {
+            return Some(handshake("SASL"));
         }
         let is_lost = !probe.has_found_broker;
         let wrong = probe.unreachable.iter().find_map(|target| {
@@ -130,8 +134,61 @@ impl Suspect<'_> {
             .then(|| format!("{host}:{}", port.unwrap_or(9092)))
     }
 
-    /// Returns a topic of the scenario to which its group has evidently not subscribed.
+    /// True if it has had the time for its start, and nothing can have delayed it.
+    fn has_had_time(&self) -> bool {
+        let began = self.program.first_failure.unwrap_or(self.program.process.started);
+        let is_over = self.has_ended() && !self.machines.is_returning(self.node);
+        self.account.first_fault.is_none()
+            && (is_over || self.now() >= began + STARTS_WITHIN)
+            && self.all_started()
+    }
+
+    /// Returns a topic that never existed, if the program asked for it and does not get on with its work.
+    fn missing_topic(&self) -> Option<String> {
+        let Suspect { account, node, program, .. } = *self;
+        let is_idle = self.is_final && self.machines.is_up(node);
+        let is_stuck = if program.group.is_some() {
+            // A member that has joined may be a standby, and one with a partition may wait for records.
+            let has_begun = program.has_worked || account.timelines.consumers.contains_key(node);
+            let is_late = !has_begun && (is_idle || self.has_had_time());
+            is_late || (is_idle && self.leaves_work()) || self.unread_topic().is_some()
+        } else {
+            !program.has_sent && (is_idle || (self.has_ended() && self.has_had_time()))
+        };
+        let mut unknown = is_stuck.then(|| self.progress.written.unknown_topics(node))?.into_iter();
+        let topic = unknown.find(|topic| {
+            let mut actions = self.plan().steps.iter().map(|step| &step.action);
+            !account.timelines.incarnations.topics().contains_key(topic.as_str())
+                && !self.plan().topics.contains_key(topic)
+                && !actions.any(
+                    |it| matches!(it, Action::CreateTopic { topic: name, .. } if name == topic),
+                )
+        })?;
+        Some(format!(
+            "it uses the topic `{topic}`, which does not exist. Add `[topics.{topic}]` to the scenario, or correct the name \
+             in the program"
+        ))
+    }
+
+    fn wrong_group(&self) -> Option<String> {
+        let named =
+            self.program.group.as_deref().filter(|_| self.is_final || self.has_had_time())?;
+        let own = self.progress.written.used_instead_of(named)?;
+        Some(format!(
+            "its group.id is {own}, so the scenario has to say [groups.{own}], not [groups.{named}]"
+        ))
+    }
+
     fn of_subscription(&self) -> Option<String> {
+        let (group, topic) = (self.program.group.as_ref()?, self.unread_topic()?);
+        Some(format!(
+            "its group was never assigned a partition of `{topic}`. Subscribe to that topic in the program, or correct \
+             `topics` in `[groups.{group}]`"
+        ))
+    }
+
+    /// Returns a topic of the scenario to which its group has evidently not subscribed.
+    fn unread_topic(&self) -> Option<&str> {
         let Suspect { account, node, .. } = *self;
         let group = self.program.group.as_deref().filter(|_| self.is_final)?;
         account.joined(node).filter(|_| self.progress.is_idle(account, self.now()))?;
@@ -144,10 +201,7 @@ impl Suspect<'_> {
                 && !self.has_read(topic)
                 && !owners.any(|(partition, _)| partition.topic.0 == **topic)
         })?;
-        Some(format!(
-            "its group was never assigned a partition of `{unread}`. Subscribe to that topic in the program, or correct \
-             `topics` in `[groups.{group}]`"
-        ))
+        Some(unread)
     }
 
     /// True if any real program has had a position in the topic.
