@@ -39,7 +39,7 @@ struct Known {
     further_groups: SortedMap<Arc<str>, FurtherGroup>,
     /// The topics that programs have created.
     topics: SortedMap<Arc<str>, CreatedTopic>,
-    /// The topics of which a broker has told each machine that they do not exist.
+    /// Each machine that has received metadata, with the topics that were reported as unknown.
     unknown_topics: SortedMap<Arc<str>, SortedSet<String>>,
     /// The machines that have begun a SASL handshake.
     with_sasl: SortedSet<Arc<str>>,
@@ -129,10 +129,14 @@ impl Written {
     pub(crate) fn note_metadata(&self, machine: &Arc<str>, response: &MetadataResponse) {
         let code = ResponseError::UnknownTopicOrPartition.code();
         let unknown = response.topics.iter().filter(|topic| topic.error_code == code);
-        for name in unknown.filter_map(|topic| topic.name.as_ref()) {
-            let mut known = self.0.lock();
-            known.unknown_topics.entry(Arc::clone(machine)).or_default().insert(name.to_string());
-        }
+        let names = unknown.filter_map(|topic| Some(topic.name.as_ref()?.to_string()));
+        let mut known = self.0.lock();
+        known.unknown_topics.entry(Arc::clone(machine)).or_default().extend(names);
+    }
+
+    /// True if the machine has received metadata, which every client needs for its work.
+    pub fn has_metadata(&self, machine: &str) -> bool {
+        self.0.lock().unknown_topics.contains_key(machine)
     }
 
     /// Returns the topics that did not exist when the machine asked for them.

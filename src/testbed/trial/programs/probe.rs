@@ -32,6 +32,8 @@ pub struct Probe {
     pub has_found_broker: bool,
     /// True if it began a TLS handshake with a broker.
     pub uses_tls: bool,
+    /// The number of connections to brokers that it closed after a response.
+    pub closed: usize,
     pub unreachable: Vec<Target>,
     /// The timed waits of its threads, when all of them last waited.
     pub timers: Vec<TimedWait>,
@@ -58,6 +60,7 @@ pub struct TimedWait {
 struct Connection {
     to: Address,
     has_sent: bool,
+    has_received: bool,
     /// When the program first sent something after it last received.
     waits_since: Option<Instant>,
 }
@@ -75,7 +78,9 @@ impl Probes {
             probe.connections.clear();
             probe.timers.clear();
         });
-        let (probes, node, world) = (self.clone(), node.clone(), world.clone());
+        let probes = self.clone();
+        let node = node.clone();
+        let world = world.clone();
         Arc::new(Probing { probes, node, brokers: brokers.to_vec(), world, inner })
     }
 
@@ -131,7 +136,12 @@ impl Observer for Probing {
                 // The first bytes show that something listens there.
                 probe.add_unreachable(&to.host, Some(to.port), now);
             }
-            let opened = Connection { to: to.clone(), has_sent: false, waits_since: None };
+            let opened = Connection {
+                to: to.clone(),
+                has_sent: false,
+                has_received: false,
+                waits_since: None,
+            };
             probe.connections.insert(connection, opened);
         });
         self.inner.connected(connection, to);
@@ -154,13 +164,19 @@ impl Observer for Probing {
         self.update(|probe, _| {
             if let Some(open) = probe.connections.get_mut(&connection) {
                 open.waits_since = None;
+                open.has_received |= !bytes.is_empty();
             }
         });
         self.inner.received(connection, bytes);
     }
 
     fn disconnected(&self, connection: u64) {
-        self.update(|probe, _| drop(probe.connections.remove(&connection)));
+        self.update(|probe, _| {
+            let closed = probe.connections.remove(&connection);
+            probe.closed += usize::from(
+                closed.is_some_and(|it| it.has_received && self.brokers.contains(&it.to)),
+            );
+        });
         self.inner.disconnected(connection);
     }
 

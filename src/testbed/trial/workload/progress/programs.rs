@@ -133,7 +133,8 @@ impl Progress {
                 && machines.is_up(node)
                 && let Some(what) = self.could_still_act(&account, node, program, machines)
             {
-                let (client, key) = (node.clone(), IDLE_TIMEOUT_KEY.into());
+                let client = node.clone();
+                let key = IDLE_TIMEOUT_KEY.into();
                 events.push(TrialEvent::CutOff { client, what: what.into(), key });
             }
         }
@@ -165,7 +166,8 @@ impl Progress {
         program: &Program,
         machines: &Machines,
     ) -> Option<String> {
-        let (now, timeout) = (machines.world.now(), self.plan.idle_timeout());
+        let now = machines.world.now();
+        let timeout = self.plan.idle_timeout();
         let process = &program.process;
         let waits = self.probes.with(node, |probe| {
             // A long poll is open all the time, but each one only briefly.

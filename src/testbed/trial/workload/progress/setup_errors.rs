@@ -17,6 +17,9 @@ use crate::programs::{Probe, Target};
 /// How long a program may look for brokers at a wrong address without trying a right one.
 const FINDS_BROKER_WITHIN: Duration = Duration::from_secs(10);
 
+/// The number of connections that a client must close after ApiVersions to show that it wants something else of a broker.
+const ABANDONED_CONNECTIONS: usize = 6;
+
 /// The start of a process. It includes restarts while something that the program needs is not there yet.
 const STARTS_WITHIN: Duration = Duration::from_secs(30);
 
@@ -77,7 +80,12 @@ impl Suspect<'_> {
         if probe.uses_tls {
             return Some(handshake("TLS"));
         }
-        if self.progress.written.uses_sasl(self.node) {
+        let written = &self.progress.written;
+        // librdkafka gives up before the handshake if the brokers do not list it among their APIs.
+        let gives_up = probe.closed >= ABANDONED_CONNECTIONS
+            && (self.is_final || self.account.first_fault.is_none())
+            && !written.has_metadata(self.node);
+        if written.uses_sasl(self.node) || gives_up {
             return Some(handshake("SASL"));
         }
         let is_lost = !probe.has_found_broker;
@@ -117,7 +125,8 @@ impl Suspect<'_> {
     /// Returns `host:port` if the program evidently takes the target for a broker. The name alone is evidence only if the
     /// program has found no broker.
     fn as_broker(&self, target: &Target, is_lost: bool) -> Option<String> {
-        let (plan, host) = (self.plan(), &target.host);
+        let plan = self.plan();
+        let host = &target.host;
         let (command, env) = match &self.program.group {
             Some(group) => plan.groups.get(&**group).map(|it| (&it.program, &it.env))?,
             None => plan.producers.get(&**self.node).map(|it| (&it.program, &it.env))?,
@@ -180,7 +189,8 @@ impl Suspect<'_> {
     }
 
     fn of_subscription(&self) -> Option<String> {
-        let (group, topic) = (self.program.group.as_ref()?, self.unread_topic()?);
+        let group = self.program.group.as_ref()?;
+        let topic = self.unread_topic()?;
         Some(format!(
             "its group was never assigned a partition of `{topic}`. Subscribe to that topic in the program, or correct \
              `topics` in `[groups.{group}]`"
@@ -245,7 +255,7 @@ impl Suspect<'_> {
 
 fn handshake(protocol: &str) -> String {
     format!(
-        "it began a {protocol} handshake, but the brokers of a trial speak only PLAINTEXT. Set the program's \
+        "it wants a {protocol} handshake, but the brokers of a trial speak only PLAINTEXT. Set the program's \
          security.protocol to PLAINTEXT for the trial, for example through `env`"
     )
 }

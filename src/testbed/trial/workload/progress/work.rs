@@ -199,7 +199,8 @@ impl Program {
                 process.hand.remove(&place(of));
             }
             (ProgramEvent::Sent { record, .. }, _) => {
-                (self.has_worked, self.has_sent) = (true, true);
+                self.has_worked = true;
+                self.has_sent = true;
                 process.sends.insert((record.producer.clone(), record.number));
             }
             (ProgramEvent::SendEnded { record, outcome, .. }, group) => {
@@ -242,7 +243,8 @@ impl Program {
     ) -> bool {
         let mut is_new = false;
         for record in records {
-            let (partition, next) = (&record.partition, record.offset + 1);
+            let partition = &record.partition;
+            let next = record.offset + 1;
             self.has_worked = true;
             self.process.received.insert((client.clone(), partition.clone()), next);
             let Some(group) = &mut group else { continue };
@@ -277,7 +279,8 @@ impl Program {
         if !group.originals.is_empty() {
             process.hand.retain(|held, _| group.original(held) != original);
         }
-        (process.last_completed, process.last_active) = (now, now);
+        process.last_completed = now;
+        process.last_active = now;
         group.undone.remove(&original);
         group.done.insert(original.clone());
         self.completed.insert(original)
