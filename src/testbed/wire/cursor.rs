@@ -50,6 +50,8 @@ pub(crate) struct Cursor {
 struct Hints {
     /// True if it has asked for the committed offset.
     has_asked: bool,
+    /// The offset in the response. A commit of its own may follow before it fetches.
+    committed: Option<Offset>,
     /// The offsets that it has looked up, with the reason that each would be.
     lookups: Vec<(Offset, PositionReason)>,
     is_out_of_range: bool,
@@ -118,7 +120,7 @@ impl Cursor {
     }
 
     fn is_committed(&self, offset: Offset) -> bool {
-        self.committed == Some(offset)
+        [self.committed, self.hints.committed].contains(&Some(offset))
     }
 
     /// Returns the reason that the consumer's latest lookup of this offset would be.
@@ -138,6 +140,7 @@ impl Cursor {
     pub(crate) fn learnt_commit(&mut self, offset: Option<Offset>) {
         self.committed = offset;
         self.hints.has_asked = true;
+        self.hints.committed = offset;
     }
 
     pub(crate) fn has_committed(&mut self, offset: Offset) {
@@ -208,7 +211,7 @@ impl Cursor {
 
     /// True if there is a commit, and it is within the ends of the log as far as the consumer knows them.
     fn has_usable_commit(&self) -> bool {
-        self.committed.is_some_and(|committed| {
+        self.hints.committed.is_some_and(|committed| {
             self.hints.lookups.iter().all(|(end, why)| match why {
                 PositionReason::ResetToEarliest => *end <= committed,
                 PositionReason::ResetToLatest => committed <= *end,

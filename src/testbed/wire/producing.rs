@@ -25,7 +25,6 @@ struct InFlight {
     /// The index of its send, and which transmission of the send it is.
     send: usize,
     count: u32,
-    scope: Scope,
     transmission: Transmission,
 }
 
@@ -97,12 +96,7 @@ impl Wire {
             let transmission = Transmission { id: attempt.id.clone(), content, timestamp };
             self.written.sent(partition, transmission.clone());
             self.sends.transmitted(send, outgoing, self.now());
-            records.push(InFlight {
-                send,
-                count,
-                scope: self.scope(origin, producer),
-                transmission,
-            });
+            records.push(InFlight { send, count, transmission });
         }
         self.events.extend(retried);
         let acks = if request.acks == -1 { "all" } else { &request.acks.to_string() };
@@ -212,17 +206,18 @@ impl Wire {
 
     fn acknowledge(&mut self, sending: &Sending, base: Option<Offset>) {
         let now = self.now();
-        for (index, InFlight { send, scope, transmission, .. }) in (0..).zip(&sending.records) {
+        let mut is_first = true;
+        for (index, InFlight { send, transmission, .. }) in (0..).zip(&sending.records) {
             let offset = base.filter(|base| base.0 >= 0).map(|base| base + index);
             if let Some(offset) = offset {
                 self.written.acknowledged(&sending.partition, transmission, offset);
             }
-            if !self.sends.acknowledged(*send, scope, now) {
+            if !self.sends.acknowledged(*send, now) {
                 continue;
             }
             self.sends.all[*send].last.partition = sending.partition.clone();
-            for passed in self.sends.passed_by(*send, now) {
-                self.give_up(passed);
+            if std::mem::take(&mut is_first) {
+                self.sends.passed_by(*send, now).into_iter().for_each(|it| self.give_up(it));
             }
             self.send_ended(*send, Outcome::Ok, offset.unwrap_or(Offset(-1)));
         }

@@ -65,6 +65,10 @@ pub(crate) struct Attempt {
     /// When it was last sent or failed.
     touched: Duration,
     status: Status,
+    /// The index of the sends with its content.
+    equals: usize,
+    /// True if the application has sent the record again.
+    is_resent: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -78,8 +82,8 @@ enum Status {
 #[derive(Default)]
 struct Equals {
     last: Option<usize>,
-    /// Those that are not acknowledged and not sent again by the application, oldest first.
-    unacknowledged: Vec<usize>,
+    /// Those that have failed and were not sent again since.
+    failed: BTreeSet<usize>,
     /// True if the program has sent the content again although nothing had gone wrong.
     is_repeated: bool,
     /// True if the content may have been sent again because something had gone wrong.
@@ -100,7 +104,8 @@ pub(crate) struct Sends {
     pub all: Vec<Attempt>,
     open: BTreeSet<usize>,
     by_number: HashMap<(TopicPartition, Numbered, Content), usize>,
-    by_content: HashMap<(Scope, TopicName, Content), Equals>,
+    by_content: HashMap<(Scope, TopicName, Content), usize>,
+    equals: Vec<Equals>,
 }
 
 impl Outgoing {
@@ -110,14 +115,18 @@ impl Outgoing {
 }
 
 impl Attempt {
-    /// Returns how long the application had waited for this send, at most, when it sent `next`.
-    fn waited(&self, next: &Outgoing, now: Duration) -> Duration {
-        if let Status::Acknowledged { after } = self.status {
-            return after;
+    /// True if the client or the application may have timed out on this send.
+    fn is_slow(&self, now: Duration) -> bool {
+        match self.status {
+            Status::Acknowledged { after } => after >= SLOW,
+            _ => now - self.began >= SLOW,
         }
-        // Both may have been in the client's buffer for a long time.
-        let apart = next.timestamp.0.saturating_sub(self.last.timestamp.0);
-        Duration::from_millis(u64::try_from(apart).unwrap_or(0)).max(now - self.began)
+    }
+
+    /// True if this send may have waited in the client's buffer for long before the application sent `next`.
+    fn was_buffered(&self, next: &Outgoing) -> bool {
+        let apart = u64::try_from(next.timestamp.0.saturating_sub(self.last.timestamp.0));
+        self.status == Status::Open && apart.is_ok_and(|it| Duration::from_millis(it) >= SLOW)
     }
 
     /// True if the client cannot be trying this send any more, because it has moved on to a later one.
@@ -145,14 +154,16 @@ impl Sends {
         record: &Outgoing,
         now: Duration,
     ) -> (Relation, bool) {
-        let key = (scope.clone(), record.partition.topic.clone(), record.content);
-        let equals = self.by_content.entry(key).or_default();
-        let all = &self.all;
-        let failed = equals.unacknowledged.iter().copied().find(|it| !all[*it].is_in_flight);
-        let slow =
-            equals.last.filter(|it| !equals.is_repeated && all[*it].waited(record, now) >= SLOW);
+        let equals = self.equals_of(scope.clone(), record);
+        let equals = &mut self.equals[equals];
+        let all = &mut self.all;
+        let only = equals.last.filter(|_| !equals.is_repeated);
+        let slow = only.filter(|it| all[*it].is_slow(now));
+        let failed = equals.failed.pop_first();
         let earlier = failed.or(slow.filter(|it| all[*it].status == Status::Open));
-        equals.is_suspect |= failed.or(slow).is_some();
+        let was_buffered = only.is_some_and(|it| all[it].was_buffered(record));
+        equals.is_suspect |=
+            failed.or(slow).is_some() || (was_buffered && matches!(scope, Scope::Client(_)));
         equals.is_repeated |= earlier.is_none() && equals.last.is_some();
         let relation = earlier.map_or(Relation::New, |index| {
             let Attempt { last, status, .. } = &all[index];
@@ -164,8 +175,18 @@ impl Sends {
                 Relation::Retry(index)
             }
         });
-        equals.unacknowledged.retain(|it| relation != Relation::Resend(*it));
+        if let Relation::Resend(index) = relation {
+            all[index].is_resent = true;
+        }
         (relation, equals.is_suspect && equals.is_repeated)
+    }
+
+    fn equals_of(&mut self, scope: Scope, record: &Outgoing) -> usize {
+        let key = (scope, record.partition.topic.clone(), record.content);
+        *self.by_content.entry(key).or_insert_with(|| {
+            self.equals.push(Equals::default());
+            self.equals.len() - 1
+        })
     }
 
     /// Adds a send, and returns its index.
@@ -177,10 +198,8 @@ impl Sends {
         now: Duration,
     ) -> usize {
         let index = self.all.len();
-        let key = (scope, last.partition.topic.clone(), last.content);
-        let equals = self.by_content.entry(key).or_default();
-        equals.last = Some(index);
-        equals.unacknowledged.push(index);
+        let equals = self.equals_of(scope, &last);
+        self.equals[equals].last = Some(index);
         self.open.insert(index);
         self.all.push(Attempt {
             id,
@@ -191,6 +210,8 @@ impl Sends {
             began: now,
             touched: now,
             status: Status::Open,
+            equals,
+            is_resent: false,
         });
         index
     }
@@ -204,6 +225,7 @@ impl Sends {
         attempt.transmissions += 1;
         attempt.failed = None;
         attempt.is_in_flight = true;
+        self.equals[attempt.equals].failed.remove(&index);
         attempt.touched = now;
     }
 
@@ -213,28 +235,31 @@ impl Sends {
         attempt.failed = Some(error);
         attempt.is_in_flight = false;
         attempt.touched = now;
+        if !attempt.is_resent && !matches!(attempt.status, Status::Acknowledged { .. }) {
+            self.equals[attempt.equals].failed.insert(index);
+        }
     }
 
     /// Ends a send with success. Returns false if it had ended before.
-    pub(crate) fn acknowledged(&mut self, index: usize, scope: &Scope, now: Duration) -> bool {
+    pub(crate) fn acknowledged(&mut self, index: usize, now: Duration) -> bool {
         let attempt = &mut self.all[index];
         if !self.open.remove(&index) {
             return false;
         }
         attempt.status = Status::Acknowledged { after: now - attempt.began };
-        let key = (scope.clone(), attempt.last.partition.topic.clone(), attempt.last.content);
-        if let Some(equals) = self.by_content.get_mut(&key) {
-            equals.unacknowledged.retain(|it| *it != index);
-        }
+        self.equals[attempt.equals].failed.remove(&index);
         true
     }
 
     /// Ends a send without success. Returns false if it had ended before.
     pub(crate) fn give_up(&mut self, index: usize) -> bool {
         let was_open = self.open.remove(&index);
+        let attempt = &mut self.all[index];
         if was_open {
-            self.all[index].status = Status::GivenUp;
-            self.all[index].is_in_flight = false;
+            attempt.status = Status::GivenUp;
+            if !attempt.is_resent {
+                self.equals[attempt.equals].failed.insert(index);
+            }
         }
         was_open
     }

@@ -90,6 +90,17 @@ fn a_reset_comes_before_the_commit_of_its_offset() {
 }
 
 #[test]
+fn a_late_commit_does_not_hide_the_offset_that_the_consumer_was_given() {
+    let mut app = at_work();
+    app.join("billing", "m", 2, &[0]);
+    app.learn_commit("billing", 10);
+    let commit = app.commit("billing", 14);
+    app.committed(commit, 0);
+    app.told();
+    assert_eq!(fetches(app, 10), "at 10 committed");
+}
+
+#[test]
 fn a_response_belongs_to_the_offset_of_its_request() {
     let mut app = at_work();
     let old = app.fetch(16);

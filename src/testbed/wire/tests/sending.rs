@@ -146,6 +146,14 @@ fn an_equal_record_after_a_slow_acknowledgement_may_be_a_resend() {
 }
 
 #[test]
+fn equal_records_that_waited_in_the_buffer_are_no_proven_resend() {
+    let mut app = Process::new();
+    app.send(&["a"], 5, PLAIN);
+    app.send(&["a"], 5005, PLAIN);
+    assert_eq!(app.told(), "sent app#0; uncertain Sends; sent app#1");
+}
+
+#[test]
 fn another_record_under_a_reused_sequence_number_ends_the_first() {
     let mut app = Process::new();
     app.is_librdkafka();
