@@ -21,3 +21,4 @@ mod requests;
 mod security;
 mod stored;
 mod suites;
+mod trials;

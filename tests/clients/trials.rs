@@ -1,0 +1,29 @@
+//! Real clients in trials, where their records, sends and groups are known only from the wire.
+
+use std::{env, path::Path, process::Command};
+
+use super::environment::{or_skip, python};
+
+/// Runs a scenario of `tests/fixtures/wire` with its variants, whose expectations must all be met.
+fn passes(name: &str) {
+    let Some(python) = or_skip("confluent-kafka", python()) else { return };
+    let path = format!("{}:{}", python.parent().unwrap().display(), env::var("PATH").unwrap());
+    let output = Command::new(env!("CARGO_BIN_EXE_retrial"))
+        .args(["run", &format!("{name}.scenario.toml")])
+        .current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/wire"))
+        .env("PATH", path)
+        .output()
+        .unwrap();
+    let [out, errors] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
+    assert!(output.status.success(), "{out}{errors}");
+}
+
+#[test]
+fn a_process_with_several_clients_mixes_with_simulated_ones() {
+    passes("relay");
+}
+
+#[test]
+fn the_resend_of_an_application_is_a_duplicate() {
+    passes("resend");
+}
