@@ -152,7 +152,7 @@ fn each(seeds: Vec<u64>, entry: &Entry, change: fn(&mut Plan), done: impl Fn(&Tr
 
 /// Returns the violations. A replica that did not return to the ISR is a separate problem, which no entry is about.
 fn violated(trial: &Trial) -> impl Iterator<Item = (Guarantee, &Violation)> + '_ {
-    let all = trial.judgements.iter().filter_map(|judgement| {
+    let all = trial.judgements.iter().filter(|it| !it.met).filter_map(|judgement| {
         let Some(Verdict::Violated { violations }) = &judgement.verdict else { return None };
         match &trial.plan.expectations[judgement.expectation] {
             Expectation::Guarantee { guarantee, .. } => Some((*guarantee, violations)),

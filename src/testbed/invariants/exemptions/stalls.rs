@@ -8,7 +8,7 @@ use retrial_history::{
     MachineEvent, NO_ANSWER, NodeName, Outcome, PROGRAM_FAILED, PositionReason, ProgramEvent,
     TransactionChange,
 };
-use retrial_model::{A_MINUTE, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use retrial_model::{A_MINUTE, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, withdrawal};
 use retrial_plan::{Cause, Exemption, RecordAt};
 use retrial_types::{Offset, TopicPartition};
 
@@ -18,15 +18,6 @@ use crate::violation::{Evidence, Reason};
 
 /// More joins than the start of a group needs, with its members and its topics coming one by one.
 const JOINS_OF_A_LOOP: usize = 10;
-
-/// How far a failure of the application holds its member up.
-#[derive(PartialEq)]
-enum Failure {
-    /// It does not stay in its group.
-    Membership,
-    /// It may own partitions, and does not get on with them.
-    Work,
-}
 
 /// Returns the exemptions for a group that has not committed this record.
 pub(crate) fn of_lag(
@@ -44,7 +35,7 @@ pub(crate) fn of_lag(
         (reads_committed && is_blocked, Exemption::OpenTransaction),
         (stale_commit(model, group, partition).is_some(), Exemption::StaleCommit),
         (
-            failures(model, group, last_progress(model, group, partition)).next().is_some(),
+            has_failed(model, group, last_progress(model, group, partition)),
             Exemption::ApplicationFailed,
         ),
         (is_at_deleted_topic(model, group, partition), Exemption::CommitOfDeletedTopic),
@@ -60,11 +51,14 @@ pub(crate) fn of_ownership(
     partition: &TopicPartition,
 ) -> Vec<Exemption> {
     let is_needed = |it: &TopicPartition| it == partition || it.topic.as_str() == OFFSETS_TOPIC;
-    let mut failures = failures(model, group, last_progress(model, group, partition));
+    let later = &model.history.events[last_progress(model, group, partition).0 as usize..];
     let mut all = Vec::from_iter(unassigned(model, group, partition).map(|(it, _)| it));
     all.extend(applying([
         (lacks_leader(replicas, is_needed), Exemption::NoLeader),
-        (failures.any(|it| it == Failure::Membership), Exemption::ApplicationFailed),
+        (
+            later.iter().any(|event| keeps_out(model, group, later, event)),
+            Exemption::ApplicationFailed,
+        ),
         (joins_in_a_loop(model, group), Exemption::RebalanceLoop),
         (may_keep_member(model, group), Exemption::SessionNotExpired),
     ]));
@@ -81,10 +75,7 @@ pub(crate) fn of_settling(
     let last = of_group.filter_map(|(_, commits)| commits.last()).map(|commit| commit.event).max();
     applying([
         (lacks_leader(replicas, |it| it.topic.as_str() == OFFSETS_TOPIC), Exemption::NoLeader),
-        (
-            failures(model, group, last.unwrap_or_default()).next().is_some(),
-            Exemption::ApplicationFailed,
-        ),
+        (has_failed(model, group, last.unwrap_or_default()), Exemption::ApplicationFailed),
         (joins_in_a_loop(model, group), Exemption::RebalanceLoop),
         (may_keep_member(model, group), Exemption::SessionNotExpired),
     ])
@@ -141,45 +132,48 @@ fn last_progress(model: &Model<'_>, group: &str, partition: &TopicPartition) -> 
     last.0
 }
 
-/// Returns the failures of the group's application after `since` that still hold a member up.
-fn failures(model: &Model<'_>, group: &str, since: EventId) -> impl Iterator<Item = Failure> {
+/// True if the group's application failed after `since`, and that still holds a member up.
+fn has_failed(model: &Model<'_>, group: &str, since: EventId) -> bool {
     let later = &model.history.events[since.0 as usize..];
-    later.iter().filter_map(move |event| failure(model, group, later, event))
+    later.iter().any(|it| keeps_out(model, group, later, it) || blocks(model, group, later, it))
 }
 
-fn failure(model: &Model<'_>, group: &str, later: &[Event], event: &Event) -> Option<Failure> {
+/// True if the event is a failure because of which a member does not stay in its group.
+fn keeps_out(model: &Model<'_>, group: &str, later: &[Event], event: &Event) -> bool {
+    model.group_of(&event.node) == Some(group)
+        && (is_poll_timeout(event) && times_out_still(later, event)
+            || event.kind.is_error(PROGRAM_FAILED) && fails_still(later, &event.node))
+}
+
+/// True if the event is a failure because of which a member does not get on with its partitions.
+fn blocks(model: &Model<'_>, group: &str, later: &[Event], event: &Event) -> bool {
     if let Some((id, TransactionChange::Decided { reason, .. })) = event.kind.transaction() {
-        let is_own = model.transactions.initialised.iter().any(|(_, node, initialised)| {
-            **initialised == **id && model.group_of(node) == Some(group)
-        });
-        return (*reason == DecisionReason::Timeout && is_own).then_some(Failure::Work);
+        return *reason == DecisionReason::Timeout
+            && model.transactions.initialised.iter().any(|(_, node, initialised)| {
+                **initialised == **id && model.group_of(node) == Some(group)
+            });
     }
-    model.group_of(&event.node).filter(|its| *its == group)?;
-    let holds_up = match &event.kind {
-        _ if is_poll_timeout(event) => {
-            return times_out_still(later, event).then_some(Failure::Membership);
-        }
+    if model.group_of(&event.node) != Some(group) {
+        return false;
+    }
+    match &event.kind {
         EventKind::Client(ClientEvent::Error { name, .. }) => match &**name {
-            PROGRAM_FAILED => {
-                return fails_still(later, &event.node).then_some(Failure::Membership);
-            }
-            // The program may go on without the response.
-            NO_ANSWER => false,
+            // The program may restart, or go on without the response.
+            PROGRAM_FAILED | NO_ANSWER => false,
             // The member's transactions fail from then on, although it goes on reading.
             "InvalidProducerEpochException" | "ProducerFencedException" => true,
             _ => !later.iter().any(|it| it.node == event.node && has_received(it)),
         },
         EventKind::Program(ProgramEvent::ProcessingFailed { partition, offset, .. }) => {
-            let is_done = later.iter().filter(|it| it.id > event.id).any(|it| {
+            let mut since = model.history.events[event.id.0 as usize..].iter();
+            !is_overdue_in_queue(model, group, event) && !since.any(|it| {
                 matches!(it.kind.program(), Some(ProgramEvent::Processed { partition: at, offset: done, .. })
                     if at == partition && done == offset)
-            });
-            !is_done && !is_overdue_in_queue(model, group, event)
+            })
         }
         EventKind::Machine(MachineEvent::Stopped { .. }) => model.has_no_member(group),
         _ => false,
-    };
-    holds_up.then_some(Failure::Work)
+    }
 }
 
 /// True if a member of a share group failed on a record a minute before the trial stalled. The record should have been
@@ -190,13 +184,7 @@ fn is_overdue_in_queue(model: &Model<'_>, group: &str, failure: &Event) -> bool 
 }
 
 fn is_poll_timeout(event: &Event) -> bool {
-    matches!(
-        event.kind.client(),
-        Some(
-            ClientEvent::LeftGroup { reason: LeaveReason::PollTimeout }
-                | ClientEvent::WentSilent { reason: LeaveReason::PollTimeout }
-        )
-    )
+    withdrawal(event) == Some(&LeaveReason::PollTimeout)
 }
 
 /// False if this was the only time that `max.poll.interval.ms` passed, and the member has joined again.

@@ -1,6 +1,6 @@
 //! Checks that what a replica knows of its producers is what its log says.
 //!
-//! A log builds that state from a snapshot and the batches behind it. A mistake there shows much later or never: only when
+//! A log builds that state from a snapshot and the batches behind it. A bug there shows much later or never: only when
 //! the replica leads, and a retry or a consumer with `read_committed` comes to that place.
 
 use retrial_history::{Event, EventId, KnownProducer, TransactionPart, TransactionResult};
