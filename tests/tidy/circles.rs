@@ -6,8 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Breach, Source, assert_none, source};
 
 /// The circles that are left, by their first file, and why.
-const LEFT: [(&str, &str); 11] = [
+const LEFT: [(&str, &str); 12] = [
     ("controller/elections", "`Controller` is one state machine in several files"),
+    ("invariants/replicas/divergence", "`Partition` is one type in several files"),
     ("kernel/calls", "`Kernel` is one state machine in several files"),
     ("log/append", "`Log` is one type in several files"),
     ("plan/action", "a plan is one type, whose parts name each other"),

@@ -22,7 +22,7 @@ mod tests;
 mod violation;
 
 pub use exemptions::{may_forget_producer, stale_commit, unassigned};
-pub use invariants::{Broken, Invariants, ProtocolReport};
+pub use invariants::{Broken, Invariants};
 pub use protocol::{above_high_watermark, deleted_too_early, refused_marker};
 pub use replicas::{
     Invariant, InvariantViolation, LostByElection, METADATA, Replicas, lost_by_election,
