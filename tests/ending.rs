@@ -1,6 +1,6 @@
 //! When a trial with a real program ends, and what its history says about that.
 
-use std::{fs, path::Path, time::Duration};
+use std::{fs, path::Path, process::Command, time::Duration};
 
 use retrial::testbed::{
     checker::{Trial, TrialEnd},
@@ -111,5 +111,23 @@ fn a_set_up_error_ends_the_trial_with_its_remedy() {
         if mode == "dies" {
             assert_eq!(output, &["starting in mode dies", "DATABASE_URL is not set"]);
         }
+    }
+}
+
+#[test]
+fn every_report_of_a_set_up_error_has_the_last_output_and_exit_code_2() {
+    let file =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/programs/charge.scenario.toml");
+    let program =
+        "producers.shop.program=['sh', '-c', 'echo out-$((1+1)); echo err-$((1+2)) >&2; exit 1']";
+    for flags in [&[][..], &["--json"], &["--seeds", "1..=2"]] {
+        let mut retrial = Command::new(env!("CARGO_BIN_EXE_retrial"));
+        let ran =
+            retrial.arg("run").arg(&file).args(["--set", program]).args(flags).output().unwrap();
+        let text = String::from_utf8_lossy(&ran.stdout);
+        let (_, report) =
+            text.split_once("failed at its start").unwrap_or_else(|| panic!("{text}"));
+        assert!(report.contains("out-2") && report.contains("err-3"), "{text}");
+        assert_eq!(ran.status.code(), Some(2), "{text}");
     }
 }

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use retrial_checker::{Judgement, Trial, Verdict, Violation};
+use retrial_checker::{Judgement, Trial, TrialEnd, Verdict, Violation};
 use retrial_history::TrialEvent;
 use schemars::{JsonSchema, schema_for};
 use serde::Serialize;
@@ -73,6 +73,14 @@ enum What<'a> {
         met: bool,
         #[serde(flatten)]
         result: ResultLine<'a>,
+    },
+    /// A program or the scenario is set up wrongly, so the run tested nothing.
+    SetupFailed {
+        client: &'a str,
+        /// The error and its remedy.
+        what: &'a str,
+        /// The last lines that the program printed, on both streams.
+        output: &'a [String],
     },
     RunFinished {
         passed: bool,
@@ -183,6 +191,9 @@ pub fn run_lines(report: &Report, origin: &Origin) -> String {
         let name = words::step_name(&plan.steps[unfired.step], unfired.step);
         format!("{name}: {}", unfired.progress)
     });
+    if let TrialEnd::SetupFailed { client, what, output } = &trial.end {
+        lines.push(What::SetupFailed { client, what, output });
+    }
     lines.push(What::RunFinished {
         passed: as_expected(trial),
         finding: finding(report).join(" "),

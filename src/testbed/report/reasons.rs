@@ -47,7 +47,11 @@ impl Reasons {
             _ => Gravity::Bug,
         };
         if let Some(end) = verdicts::end(trial) {
-            self.see(gravity, end, seed, String::new());
+            let output = match &trial.end {
+                TrialEnd::SetupFailed { output, .. } => output.join(" / "),
+                _ => String::new(),
+            };
+            self.see(gravity, end, seed, output);
         }
         for judgement in verdicts::unmet(trial) {
             self.add_judgement(trial, judgement);

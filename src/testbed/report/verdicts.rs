@@ -73,6 +73,12 @@ fn list(trial: &Trial, entries: &[Entry], look: &Look) -> String {
     for reason in other_failures(trial) {
         list.point(&Tone::Bad.paint("✗"), &reason);
     }
+    if let TrialEnd::SetupFailed { client, output, .. } = &trial.end
+        && !output.is_empty()
+    {
+        list.out.push_str(&format!("      last output of {client}:\n"));
+        output.iter().for_each(|line| list.out.push_str(&format!("        {line}\n")));
+    }
     if let TrialEnd::Broken(broken) = &trial.end {
         chain(&broken.why, &trial.history, look, &mut list.out);
     }

@@ -177,6 +177,9 @@ impl<'a> StoryWriter<'a> {
             EventKind::Trial(TrialEvent::StoodStill { what }) => {
                 line(event, "stands still", what).tone(Tone::Doubt)
             }
+            EventKind::Trial(TrialEvent::IdleTimeout { what }) => {
+                line(event, "idle", what).tone(Tone::Doubt).last()
+            }
             EventKind::Trial(TrialEvent::NoProgress { what }) => {
                 line(event, "✗ STUCK", what).tone(Tone::Bad).last()
             }
