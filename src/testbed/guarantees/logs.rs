@@ -1,7 +1,7 @@
 //! The records that the logs hold at the end. The subject is a topic, a partition or a producer.
 
 use retrial_history::{Outcome, ProgramEvent, RecordId};
-use retrial_model::{Acked, Model, may_remove, tombstone_removal};
+use retrial_model::{Acked, Model, is_part_of, may_remove, tombstone_removal};
 use retrial_plan::Exemption;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
@@ -11,7 +11,7 @@ use crate::anomalies::{LostWrite, SequenceGap};
 use crate::check::Check;
 
 fn concerns(of: &str, id: &RecordId, partition: &TopicPartition) -> bool {
-    *id.producer == *of || Model::is_of(partition, of)
+    is_part_of(&id.producer, of) || Model::is_of(partition, of)
 }
 
 /// Returns the subject's records in the logs at the end, each with its key.

@@ -3,7 +3,7 @@
 //! A record *counts* if consumers with `read_committed` get it from the log at the end.
 
 use retrial_history::{EventId, Fate, RecordId};
-use retrial_model::{Model, Promise, Transaction};
+use retrial_model::{Model, Promise, Transaction, is_part_of};
 use retrial_plan::Exemption;
 use retrial_types::{Offset, SortedMap, SortedSet};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
@@ -63,8 +63,8 @@ pub(crate) fn transactions_atomic<'a>(model: &'a Model<'a>, of: &'a str) -> Chec
 
 fn concerns(model: &Model<'_>, transaction: &Transaction<'_>, of: &str) -> bool {
     let mut places = transaction.sent.iter().flat_map(|record| model.transactions.places(record));
-    **transaction.node == *of
-        || model.group_of(transaction.node) == Some(of)
+    is_part_of(transaction.node, of)
+        || model.works_for(transaction.node, of)
         || places.any(|(partition, _)| Model::is_of(partition, of))
 }
 

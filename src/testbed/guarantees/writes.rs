@@ -1,8 +1,9 @@
 //! Whether Kafka accepts the records of a producer.
 
 use retrial_history::{Event, Outcome, ProgramEvent, RecordId};
-use retrial_model::{Model, Promise, Transaction};
+use retrial_model::{Model, Promise, Transaction, machine_of};
 use retrial_plan::Exemption;
+use retrial_types::SortedSet;
 
 use crate::anomalies::{AbortedUnasked, NeverSent, NotStarted, SendFailed};
 use crate::check::Check;
@@ -16,8 +17,14 @@ use crate::check::Check;
 ///
 /// *Does not check* records that a real program's library drops before they leave it, nor aborted transactions of a group's
 /// members, which do that work again.
-pub(crate) fn writes_accepted<'a>(model: &'a Model<'a>, producer: &'a str) -> Check<'a> {
-    let mut check = Check::default();
+pub(crate) fn writes_accepted<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
+    let senders = model.history.setup.producers.keys();
+    let all = senders.chain(model.producer_events.keys().copied()).map(|name| &**name);
+    let own: SortedSet<&str> = all.filter(|it| machine_of(it) == of).chain([of]).collect();
+    own.into_iter().fold(Check::default(), |check, producer| add_producer(model, producer, check))
+}
+
+fn add_producer<'a>(model: &'a Model<'a>, producer: &'a str, mut check: Check<'a>) -> Check<'a> {
     let mut failed = Vec::new();
     for event in model.send_ends.iter().copied() {
         let Some(ProgramEvent::SendEnded { record, outcome, .. }) = event.kind.program() else {
@@ -39,7 +46,7 @@ pub(crate) fn writes_accepted<'a>(model: &'a Model<'a>, producer: &'a str) -> Ch
         .transactions
         .all
         .iter()
-        .filter(|it| **it.node == *producer && model.group_of(producer).is_none());
+        .filter(|it| **it.node == *producer && model.group_of(machine_of(producer)).is_none());
     let aborted = own.filter(|it| is_aborted_unasked(model, it)).filter_map(|transaction| {
         let mut records = transaction.sent.clone();
         records.retain(|record| {
@@ -51,7 +58,11 @@ pub(crate) fn writes_accepted<'a>(model: &'a Model<'a>, producer: &'a str) -> Ch
     let aborted = aborted.collect();
     let left = never_sent(model, producer, &mut check);
     let not_started = Vec::from_iter(not_started(model, producer));
-    check.with(failed).with(aborted).with(not_started).with_unfinished(model, producer, left)
+    check.with(failed).with(aborted).with(not_started).with_unfinished(
+        model,
+        machine_of(producer),
+        left,
+    )
 }
 
 fn events_of<'a>(model: &'a Model<'a>, producer: &str) -> &'a [&'a Event] {

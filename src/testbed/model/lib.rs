@@ -12,6 +12,7 @@
 //! | `transactions` | transactions as their programs made them, and the batches that leaders appended |
 //! | `queries` | questions that need several tables |
 
+mod clients;
 mod compaction;
 mod damage;
 mod fold;
@@ -26,6 +27,7 @@ mod tenures;
 mod timelines;
 mod transactions;
 
+pub use clients::{is_part_of, machine_of};
 pub use compaction::{covers, has_old_value, may_remove, tombstone_removal};
 pub use damage::{damage_before, is_stopped_by_damage};
 pub use groups::{Commit, CommitCall, Doings, GroupLog, Join, OffsetWrite, first_after};

@@ -8,6 +8,7 @@ use retrial_history::{
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
+use crate::clients::machine_of;
 use crate::{records::Acked, timelines::OFFSETS_TOPIC};
 
 /// The calls of one transaction.
@@ -224,7 +225,7 @@ impl<'a> Transactions<'a> {
             }
             EventKind::Program(ProgramEvent::OffsetsSent { offsets, outcome: Outcome::Ok }) => {
                 transaction.offsets.extend(offsets);
-                self.pending.entry(&event.node).or_default().push(event.id);
+                self.pending.entry(machine_of(&event.node)).or_default().push(event.id);
             }
             EventKind::Program(ProgramEvent::TransactionEnding {
                 result: TransactionResult::Commit,
@@ -273,7 +274,7 @@ impl<'a> Transactions<'a> {
 
     /// True if a coordinator had offsets of the transaction before `then`.
     pub fn has_sent_offsets(&self, transaction: &Transaction<'_>, then: EventId) -> bool {
-        let mut pending = self.pending.get(&**transaction.node).into_iter().flatten();
+        let mut pending = self.pending.get(machine_of(transaction.node)).into_iter().flatten();
         pending.any(|sent| transaction.begun < *sent && *sent < then)
     }
 

@@ -3,8 +3,6 @@
 use retrial_checker::{Trial, Violation};
 use retrial_plan::{BugIn, Plan};
 
-use super::words;
-
 /// Returns the sentences that follow the evidence of a violation.
 pub(super) fn advice(trial: &Trial, violation: &Violation) -> String {
     let remedy = violation.cause.remedy();
@@ -38,7 +36,7 @@ fn involves_program(trial: &Trial, violation: &Violation) -> bool {
 
 /// Returns whether a client is a real program, or `None` if the node is no client.
 fn is_program(plan: &Plan, node: &str) -> Option<bool> {
-    let machine = words::machine(node);
+    let machine = retrial_model::machine_of(node);
     let group = plan.groups.values().find(|group| group.members.iter().any(|it| it == machine));
     let producer = plan.producers.get(machine).map(|producer| producer.program.is_some());
     let reader = plan.readers.contains_key(machine).then_some(false);

@@ -48,11 +48,6 @@ pub(super) fn state(state: MachineState) -> &'static str {
     }
 }
 
-/// Returns the machine of a client. A further client in one process is named `MACHINE+NAME`.
-pub(super) fn machine(client: &str) -> &str {
-    client.split_once('+').map_or(client, |(machine, _)| machine)
-}
-
 /// The form of offsets, with or without their partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Naming {

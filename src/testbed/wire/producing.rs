@@ -242,11 +242,7 @@ impl Wire {
 
     fn send_ended(&mut self, send: usize, outcome: Outcome, offset: Offset) {
         let attempt = &self.sends.all[send];
-        let Outgoing { partition, numbered, keeps_batches, .. } = &attempt.last;
-        // Such a client holds no place in the partition's sequence for a record that it may still try again.
-        let has_no_place =
-            matches!(outcome, Outcome::Unknown { .. }) && numbered.is_some() && !keeps_batches;
-        let partition = (!has_no_place).then(|| partition.clone());
+        let partition = Some(attempt.last.partition.clone());
         let ended =
             ProgramEvent::SendEnded { record: attempt.id.clone(), outcome, partition, offset };
         self.events.push((Arc::clone(&attempt.id.producer), EventKind::from(ended)));

@@ -17,6 +17,20 @@ fn the_cause_is_the_first_thing_that_went_wrong() {
     judge_stories(CAUSES);
 }
 
+#[test]
+fn a_machines_name_covers_all_producers_of_its_process() {
+    use retrial_plan::Guarantee::{AckedRecordsSurvive, NoDuplicateAppend};
+    let lines = "shop-is-a-program
+        shop acks 0
+        shop+producer-2 acks orders-0@1=shop+producer-2#0
+        log 0";
+    let lost = super::verdict(AckedRecordsSurvive, "shop", lines);
+    assert!(matches!(lost, super::Verdict::Violated { .. }), "{lost:?}");
+    let lines = format!("{lines} orders-0@1=shop+producer-2#0 orders-0@2=shop+producer-2#0.2");
+    let resent = super::verdict(NoDuplicateAppend, "shop", &lines);
+    assert!(matches!(resent, super::Verdict::Violated { .. }), "{resent:?}");
+}
+
 const EFFECTS: &str = "
     # two required effects, or a dead letter
     is-a-program

@@ -109,8 +109,6 @@ impl Finding {
 
 /// True if the producer, member or group is a real program.
 pub(super) fn is_real(model: &Model<'_>, client: &str) -> bool {
-    // A further client of a process has its machine's name before a `+`.
-    let machine = client.split_once('+').map_or(client, |(machine, _)| machine);
     let group = model.history.setup.groups.get(client);
-    model.is_program(machine) || group.is_some_and(|group| group.program)
+    model.is_program(client) || group.is_some_and(|group| group.program)
 }

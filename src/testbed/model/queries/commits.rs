@@ -3,6 +3,7 @@
 use retrial_history::{EventId, GroupChange, OffsetReach, Outcome};
 use retrial_types::{Offset, TopicPartition};
 
+use crate::clients::machine_of;
 use crate::timelines::{AcceptedCommit, Incarnation};
 use crate::{groups::Commit, model::Model, transactions::Transaction};
 
@@ -92,7 +93,7 @@ impl<'a> Model<'a> {
                 let Some(asked) = transaction.commit_asked.filter(|it| *it < at) else {
                     return false;
                 };
-                self.group_of(transaction.node) == Some(group)
+                self.works_for(transaction.node, group)
                     && transaction
                         .offsets
                         .iter()
@@ -146,7 +147,7 @@ impl<'a> Model<'a> {
         let mut decisions = self.group(group).decisions.iter().filter(|it| during.contains(&it.id));
         decisions.any(|event| {
             matches!(event.kind.group(), Some((_, GroupChange::OffsetsPending { client, producer_id, .. }))
-                if client == transaction.node && self.transactions.are_offsets_aborted(*producer_id, event.id))
+                if **client == *machine_of(transaction.node) && self.transactions.are_offsets_aborted(*producer_id, event.id))
         })
     }
 }

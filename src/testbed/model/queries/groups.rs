@@ -7,6 +7,7 @@ use retrial_history::{
 };
 use retrial_types::{Offset, TopicPartition};
 
+use crate::clients::machine_of;
 use crate::{groups::GroupLog, model::Model, timelines::Incarnation};
 
 impl<'a> Model<'a> {
@@ -52,8 +53,9 @@ impl<'a> Model<'a> {
         since.any(|(_, assignment)| assignment.is_complete && assignment.members.is_empty())
     }
 
-    /// True if the machine runs a real program, whose inner state the history does not have.
+    /// True if the client is a real program, whose inner state the history does not have.
     pub fn is_program(&self, node: &str) -> bool {
+        let node = machine_of(node);
         self.history.setup.programs.iter().any(|program| **program == *node)
             || self.group_of(node).is_some_and(|group| self.history.setup.groups[group].program)
     }
@@ -61,6 +63,13 @@ impl<'a> Model<'a> {
     /// Returns the group, or reader, whose member runs on the machine.
     pub fn group_of(&self, node: &str) -> Option<&'a str> {
         self.group_of.get(node).copied()
+    }
+
+    /// True if the client shares its process with a member of the group, or is one.
+    pub fn works_for(&self, client: &str, group: &str) -> bool {
+        let mut members =
+            self.history.setup.groups.get(group).into_iter().flat_map(|it| &it.members);
+        members.any(|member| machine_of(member) == machine_of(client))
     }
 
     /// True if the client is one of the group's own, and not an operator or another program.

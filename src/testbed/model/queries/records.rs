@@ -4,6 +4,7 @@ use retrial_history::{ClientEvent, Event, EventId, EventKind, Outcome, ProgramEv
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashSet as HashSet;
 
+use crate::clients::is_part_of;
 use crate::{model::Model, records::Acked, transactions::Transaction};
 
 impl<'a> Model<'a> {
@@ -116,9 +117,9 @@ impl<'a> Model<'a> {
             && self.logs.get(acked.partition).is_none_or(|log| acked.offset >= log.end)
     }
 
-    /// True if `of` names the client, or a topic or partition to which it has sent.
+    /// True if `of` names the client, its machine, or a topic or partition to which it has sent.
     pub fn writes_to(&self, client: &str, of: &str) -> bool {
-        client == of
+        is_part_of(client, of)
             || self.targets.iter().any(|(node, it)| ***node == *client && Self::is_of(it, of))
     }
 

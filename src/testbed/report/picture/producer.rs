@@ -25,7 +25,7 @@ pub(super) fn producers(model: &Model<'_>) -> Vec<ProducerTable> {
     for (sent, record) in sends {
         let node = &model.history.event(sent).node;
         // The output of a group is in the row of its effects.
-        if model.group_of(words::machine(node)).is_some() {
+        if model.group_of(retrial_model::machine_of(node)).is_some() {
             continue;
         }
         let end = match model.ack_of(record) {

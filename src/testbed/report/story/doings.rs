@@ -4,7 +4,6 @@ use retrial_checker::Trial;
 use retrial_history::{EventId, MachineEvent, NodeName, TrialEvent};
 use retrial_types::SortedMap;
 
-use super::super::words;
 use super::line::{StoryLine, Weight};
 
 /// Merges repeated lines of one machine, if it has no other line between them.
@@ -44,7 +43,7 @@ pub(super) fn doings(trial: &Trial) -> (SortedMap<EventId, usize>, SortedMap<Eve
         }
         let shows =
             event.kind.machine().is_some_and(|it| !matches!(it, MachineEvent::Crashed { .. }))
-                && words::machine(&event.node) == &*event.node;
+                && retrial_model::machine_of(&event.node) == &*event.node;
         if let Some(cause) = event.cause.filter(|cause| shows && !done_by.contains_key(cause))
             && let Some(&step) = steps.get(&cause)
         {

@@ -193,7 +193,7 @@ impl<'a> StoryWriter<'a> {
             EventKind::Machine(change) => {
                 let Some(line) = self.line_of_machine(event, change) else { return };
                 // A further client in a process repeats the events of its machine.
-                if words::machine(&event.node) != &*event.node {
+                if retrial_model::machine_of(&event.node) != &*event.node {
                     self.break_line(&event.node);
                     return self.push(line.silent());
                 }

@@ -6,11 +6,11 @@ use retrial_env::Instant;
 use retrial_history::{
     ClientEvent, Event, EventId, EventKind, LogChange, NodeName, ProgramEvent, Setup,
 };
-use retrial_model::{END, Timelines};
+use retrial_model::{END, Timelines, machine_of};
 use retrial_plan::{ClientLibrary, Plan};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
-use super::work::{Work, machine_of};
+use super::work::Work;
 use crate::cluster::Machines;
 use crate::workload::{advance::Advance, healing::unhealed, remainder::Remainder};
 

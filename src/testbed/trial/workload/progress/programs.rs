@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use retrial_env::Instant;
 use retrial_history::{NodeName, TrialEvent};
+use retrial_model::machine_of;
 use retrial_plan::Span;
 use retrial_types::TopicPartition;
 
-use super::work::{Process, Program, machine_of};
+use super::work::{Process, Program};
 use super::{Account, Progress};
 use crate::cluster::Machines;
 use crate::programs::TimedWait;

@@ -14,6 +14,7 @@ use retrial_history::{
     ClientEvent, Delivery, Event, EventKind, MachineEvent, NO_ANSWER, NodeName, Outcome,
     PROGRAM_FAILED, ProgramEvent, RecordId, Setup,
 };
+use retrial_model::machine_of;
 use retrial_plan::Plan;
 use retrial_types::{Offset, TopicPartition};
 
@@ -84,11 +85,6 @@ pub(super) struct Process {
     pub has_exited: bool,
     last_completed: Instant,
     has_progressed: bool,
-}
-
-/// Returns the machine of a client. Further clients of a process are named `MACHINE+NAME`.
-pub(super) fn machine_of(client: &str) -> &str {
-    client.split_once('+').map_or(client, |(machine, _)| machine)
 }
 
 fn place(of: &Delivery) -> Place {

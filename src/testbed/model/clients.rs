@@ -1,0 +1,11 @@
+//! The names of clients. A further producer or group in the process of a real program is named `MACHINE+NAME`.
+
+/// Returns the machine of a client.
+pub fn machine_of(client: &str) -> &str {
+    client.split_once('+').map_or(client, |(machine, _)| machine)
+}
+
+/// True if `of` names the client or its machine.
+pub fn is_part_of(client: &str, of: &str) -> bool {
+    client == of || machine_of(client) == of
+}
