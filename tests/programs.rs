@@ -78,6 +78,11 @@ fn a_service_that_fails_has_done_no_work() {
 }
 
 #[test]
+fn a_service_that_rejects_a_call_has_done_no_work() {
+    assert_eq!(told(&run(&["services.payments.status=409"], 1))[0], "POST /charges, failed");
+}
+
+#[test]
 fn a_lost_answer_is_told_after_the_work() {
     let trial = run(&["services.payments.loses-answers=1.0"], 1);
     let told = told(&trial);

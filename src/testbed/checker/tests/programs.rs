@@ -168,6 +168,20 @@ const CAUSES: &str = "
     - billing/2 received orders-0@1 again, and did not work on it
     - billing/2 committed past orders-0@1
 
+    # a service rejects the call for a record
+    is-a-program
+    shop acks 0..1
+    billing/1 polls 0..1
+    billing/1 processes 0
+    billing/1 fails-on 1
+    billing/1 commits 2
+    log 0..1
+    = skipped-after-error billing effect-at-least-once 0@1
+    * billing/1 commits 2 => billing/1 commits 2; billing/1 fails-with HTTPError
+    = closed-after-error billing effect-at-least-once 0@1
+    * billing/1 commits 2 => billing/1 commits 2; billing/1 fails-on 1; billing/1 crashes
+    = committed-before-processing billing effect-at-least-once 0@1
+
     # an output does not count
     is-a-program
     produces

@@ -5,7 +5,9 @@
 //! there.
 
 use retrial_guarantees::{Required, Survival};
-use retrial_history::{ClientEvent, Event, EventId, EventKind, PositionReason, ProgramEvent};
+use retrial_history::{
+    ClientEvent, Event, EventId, EventKind, PROGRAM_FAILED, PositionReason, ProgramEvent,
+};
 use retrial_invariants::{Evidence, LostByElection, Reason, lost_by_election};
 use retrial_model::{Acked, Commit, Entry, Incarnation, first_after};
 use retrial_plan::Cause;
@@ -246,6 +248,9 @@ fn why_dropped(
     let own = case.failed.get(&key).copied().filter(|id| *id > delivered);
     let passed = commit.map(|commit| commit.event);
     if let Some(failure) = dropping_failure(case, delivered, own, passed) {
+        if let Some(commit) = passed.filter(|_| case.runs_programs(group)) {
+            return Some(after_rejected_call(case, group, failure, commit));
+        }
         let doings = &case.doings[&*case.history.event(failure).node];
         let went_on = [&doings.polls, &doings.begun].into_iter().any(|events| {
             first_after(events, failure).is_some_and(|id| id < passed.unwrap_or(END))
@@ -255,6 +260,34 @@ fn why_dropped(
         return Some((cause, Some(failure)));
     }
     passed.map(|_| (Cause::CommittedBeforeProcessing, None))
+}
+
+/// Returns how a real program reacted to a failure. Its polls do not show that, because its client fetches ahead.
+fn after_rejected_call(
+    case: &Case<'_>,
+    group: &str,
+    failure: EventId,
+    commit: EventId,
+) -> (Cause, Option<EventId>) {
+    let node = &case.history.event(failure).node;
+    let doings = &case.doings[&**node];
+    let stop = case.stop_after(node, failure).unwrap_or(END);
+    let mut later =
+        doings.begun.iter().chain(&doings.failures).filter(|it| failure < **it && **it < stop);
+    let mut errors = case
+        .group(group)
+        .errors
+        .iter()
+        .filter(|it| it.node == *node && failure < it.id && it.id < stop);
+    if commit < failure {
+        (Cause::CommittedBeforeProcessing, None)
+    } else if stop == END || later.any(|next| !is_same_record(case, failure, *next)) {
+        (Cause::SkippedAfterError, Some(failure))
+    } else if errors.any(|error| error.kind.is_error(PROGRAM_FAILED)) {
+        (Cause::ClosedAfterError, Some(failure))
+    } else {
+        (Cause::CommittedBeforeProcessing, None)
+    }
 }
 
 /// Returns the handler's failure after which the loop dropped the record. It is the record's own, or one of its batch
@@ -289,7 +322,10 @@ fn is_same_record(case: &Case<'_>, failure: EventId, begun: EventId) -> bool {
     match (&case.history.event(failure).kind, &case.history.event(begun).kind) {
         (
             EventKind::Program(ProgramEvent::ProcessingFailed { partition, offset, .. }),
-            EventKind::Program(ProgramEvent::Processing { partition: next, offset: begun, .. }),
+            EventKind::Program(
+                ProgramEvent::Processing { partition: next, offset: begun, .. }
+                | ProgramEvent::ProcessingFailed { partition: next, offset: begun, .. },
+            ),
         ) => partition == next && offset == begun,
         _ => false,
     }

@@ -312,16 +312,9 @@ impl Watches {
         all.entry(node.clone()).or_default().push(watch);
     }
 
-    /// Notes that a service does its work for a call. Returns the last event of the effects that this is.
-    pub fn called(&self, caller: &str, request: Request<'_>) -> Option<EventId> {
-        let watch = self.0.lock().get(caller)?.last().cloned()?;
-        watch.track(None, |tracker, by| tracker.called(by, request))
-    }
-
-    /// Notes that a service rejects a call with this status.
-    pub fn rejected(&self, caller: &str, request: Request<'_>, status: u16) -> Option<EventId> {
-        let watch = self.0.lock().get(caller)?.last().cloned()?;
-        watch.track(None, |tracker, by| tracker.rejected(by, request, status))
+    /// Returns the watch of a machine's latest process.
+    pub fn of(&self, machine: &str) -> Option<Arc<Watch>> {
+        self.0.lock().get(machine)?.last().cloned()
     }
 
     /// Records what is uncertain about the effects, now that the trial is over.
@@ -370,6 +363,18 @@ struct Call {
 impl Watch {
     fn streams(&self) -> MutexGuard<'_, Streams> {
         self.streams.lock()
+    }
+
+    /// Notes that a service does its work for a call. Returns the last event of the effects that this is.
+    pub fn called(&self, request: Request<'_>) -> Option<EventId> {
+        self.track(None, |tracker, by| tracker.called(by, request))
+    }
+
+    /// Notes that the program learns that a service has rejected its call with this status.
+    pub fn rejected(&self, request: Request<'_>, status: u16) {
+        if self.is_alive() {
+            self.track(None, |tracker, by| tracker.rejected(by, request, status));
+        }
     }
 
     fn record_all(&self, kinds: Vec<(NodeName, EventKind)>) {

@@ -111,10 +111,15 @@ impl Service {
             let fails = Chance::of(self.plan.fails).hits(&mut rng);
             let is_lost = Chance::of(self.plan.loses_answers).hits(&mut rng);
             let status = if fails { 500 } else { self.plan.status };
-            self.work(caller, &request, status);
+            let is_rejected = status >= FIRST_ERROR;
+            let watch = self.watches.of(caller);
+            self.work(caller, &request, !is_rejected && self.is_new(&request));
             // The work is done even if the caller does not live to see the answer.
             let takes = draw(&self.plan.takes, &mut rng).max(Duration::from_micros(1));
             env.clock.sleep_until(env.clock.now() + takes).await;
+            if let Some(watch) = watch.filter(|_| is_rejected) {
+                watch.rejected(self.call(&request), status);
+            }
             if is_lost && !fails {
                 return Ok(());
             }
@@ -137,18 +142,20 @@ impl Service {
         request.key.as_ref().is_none_or(|key| known.insert(key.clone()))
     }
 
+    fn call<'r>(&'r self, request: &'r Request) -> Call<'r> {
+        Call {
+            service: &self.name,
+            line: &request.line,
+            body: &request.body,
+            is_form: request.is_form,
+        }
+    }
+
     /// Records the call after the effect that it has. So a step that waits for the call finds the work done.
-    fn work(&self, caller: &str, request: &Request, status: u16) {
-        let Request { line, body, is_form, .. } = request;
-        let call = Call { service: &self.name, line, body, is_form: *is_form };
-        let is_rejected = status >= FIRST_ERROR;
-        let has_worked = !is_rejected && self.is_new(request);
-        let effect = if is_rejected {
-            self.watches.rejected(caller, call, status)
-        } else {
-            has_worked.then(|| self.watches.called(caller, call)).flatten()
-        };
-        let request = line.as_str().into();
+    fn work(&self, caller: &str, request: &Request, has_worked: bool) {
+        let watch = self.watches.of(caller).filter(|_| has_worked);
+        let effect = watch.and_then(|watch| watch.called(self.call(request)));
+        let request = request.line.as_str().into();
         let called = ProgramEvent::Called { caller: caller.into(), request, has_worked };
         self.machines.record(&self.name, effect, called);
     }
