@@ -1,12 +1,10 @@
 //! Sums up a trial in plain words: `14 orders were lost.`
 
 use retrial_checker::TrialEnd;
-use retrial_history::TrialEvent;
 use retrial_plan::{Guarantee, RecordAt};
 use retrial_types::SortedSet;
 
-use super::survey::{Entry, Report};
-use super::verdicts::unmet;
+use super::survey::{Entry, Report, unmet};
 
 /// The violations that are described by what happened to their records.
 const HARMS: [(&[Guarantee], &str); 4] = [
@@ -26,17 +24,16 @@ const HARMS: [(&[Guarantee], &str); 4] = [
 /// Returns the result of a trial in one or a few sentences, the most important first.
 pub fn finding(report: &Report) -> Vec<String> {
     let Report { trial, entries } = report;
-    let mut events = trial.history.events.iter();
-    if events.any(|event| matches!(event.kind.trial(), Some(TrialEvent::SetupFailed { .. }))) {
-        return vec!["The set-up failed, so nothing was tested.".to_owned()];
-    }
     let mut sentences = Vec::new();
     match trial.end {
         TrialEnd::Finished => {}
         TrialEnd::Crashed { .. } | TrialEnd::Broken(_) => {
             sentences.push("The trial hit a bug in Kafka or in Retrial.".to_owned());
         }
-        _ => sentences.push("The trial did not finish.".to_owned()),
+        TrialEnd::SetupFailed { .. } => {
+            return vec!["The set-up failed, so nothing was tested.".to_owned()];
+        }
+        TrialEnd::NoProgress { .. } => sentences.push("The trial did not finish.".to_owned()),
     }
     sentences.extend(violated(report));
     sentences.extend(unknown(entries));

@@ -6,8 +6,8 @@ use retrial_checker::Trial;
 use retrial_plan::Tolerance;
 
 use super::look::{Tone, wrap};
-use super::repeat::unrepeatable;
 use super::{Look, Origin, Report, as_expected, engine, ledgers, story, verdicts, words};
+use super::{repeat::unrepeatable, survey::tolerance};
 
 /// Returns the page of one trial without the closing line. `variants` is the number of further variants; `about` is the
 /// summary of the scenario or of the variant.
@@ -77,7 +77,7 @@ pub fn closing(trials: &[&Trial], origin: &Origin, wall: Duration, look: &Look) 
             let expectation = &trial.plan.expectations[judgement.expectation];
             all += 1;
             met += usize::from(judgement.met);
-            let every = verdicts::tolerance(expectation) == Tolerance::EverySeed;
+            let every = tolerance(expectation) == Tolerance::EverySeed;
             optional += usize::from(!judgement.met && !every);
         }
     }

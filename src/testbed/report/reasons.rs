@@ -4,7 +4,7 @@ use indexmap::IndexMap;
 use retrial_checker::{Judgement, Trial, TrialEnd, Verdict, Violation};
 use retrial_types::{SortedMap, SortedSet};
 
-use super::survey::{Entry, Report, names};
+use super::survey::{Entry, Report, names, unmet};
 use super::{advice::advice, verdicts, words};
 
 /// How bad a reason is. The worst comes first.
@@ -53,7 +53,7 @@ impl Reasons {
             };
             self.see(gravity, end, seed, output);
         }
-        for judgement in verdicts::unmet(trial) {
+        for judgement in unmet(trial) {
             self.add_judgement(trial, judgement);
         }
         for unfired in &trial.unfired {
@@ -93,8 +93,7 @@ impl Reasons {
                         entry.actual.clone(),
                     );
                 }
-                Verdict::Violated { .. }
-                    if verdicts::unmet(trial).any(|it| Some(it) == judgement) => {}
+                Verdict::Violated { .. } if unmet(trial).any(|it| Some(it) == judgement) => {}
                 Verdict::Violated { violations } => {
                     self.add_violations(&format!("{what}{mark}"), violations, trial, &entry.actual);
                 }

@@ -2,7 +2,7 @@
 
 use indexmap::IndexMap;
 use retrial_checker::{Finding, Judgement, Trial, Verdict, Violation};
-use retrial_plan::{Expectation, Guarantee, Plan, RecordAt};
+use retrial_plan::{Expectation, Guarantee, Plan, RecordAt, Tolerance};
 use retrial_types::SortedSet;
 
 /// The guarantees that most readers came for, in the order of reports: losses, then duplicates.
@@ -106,7 +106,13 @@ pub(super) fn entries(trial: &Trial, findings: &[Finding]) -> Vec<Entry> {
     entries.sort_by_cached_key(|entry| {
         let delivery = DELIVERY.iter().position(|it| *it == entry.guarantee);
         let importance = (delivery.unwrap_or(DELIVERY.len()), entry.guarantee);
-        (entry.holds(), entry.is_unknown(), importance, entry.of.clone())
+        (
+            entry.holds(),
+            entry.is_unknown(),
+            importance,
+            entry.expectation.is_none(),
+            entry.of.clone(),
+        )
     });
     entries
 }
@@ -150,6 +156,17 @@ fn violations(verdict: &Verdict) -> &[Violation] {
 
 fn records(verdict: &Verdict) -> SortedSet<&RecordAt> {
     violations(verdict).iter().flat_map(|violation| &violation.records).collect()
+}
+
+/// Returns the unmet judgements that every seed must meet.
+pub(super) fn unmet(trial: &Trial) -> impl Iterator<Item = &Judgement> {
+    let unmet = trial.judgements.iter().filter(|judgement| !judgement.met);
+    unmet.filter(|it| tolerance(&trial.plan.expectations[it.expectation]) == Tolerance::EverySeed)
+}
+
+pub(super) fn tolerance(expectation: &Expectation) -> Tolerance {
+    let (Expectation::Guarantee { over, .. } | Expectation::Fact { over, .. }) = expectation;
+    *over
 }
 
 /// Returns `no-skip, lag-drains (billing); key-order (orders)`.

@@ -9,8 +9,8 @@ use retrial_plan::{Plan, Tolerance};
 use retrial_types::SortedMap;
 
 use super::reasons::{Gravity, Reasons, Seen};
-use super::verdicts::{as_expected, tolerance, unmet};
-use super::{Report, verdicts, words};
+use super::survey::{Report, tolerance, unmet};
+use super::{as_expected, verdicts, words};
 
 /// A trial that failed, and the reasons.
 #[derive(Clone, PartialEq, Eq, Debug)]

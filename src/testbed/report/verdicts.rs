@@ -6,7 +6,7 @@ use retrial_history::History;
 use retrial_plan::{Cause, Expectation, ExpectedVerdict, Tolerance};
 
 use super::look::{Tone, pad, width_of, wrap};
-use super::survey::{Entry, Report, entries, names};
+use super::survey::{Entry, Report, entries, names, tolerance, unmet};
 use super::{Look, advice::advice, finding, words};
 
 /// Largest number of links shown of one chain.
@@ -15,17 +15,6 @@ const LINKS: usize = 12;
 /// True if a trial met everything that every seed must meet.
 pub fn as_expected(trial: &Trial) -> bool {
     trial.end == TrialEnd::Finished && trial.unfired.is_empty() && unmet(trial).next().is_none()
-}
-
-/// Returns the unmet judgements that every seed must meet.
-pub(super) fn unmet(trial: &Trial) -> impl Iterator<Item = &Judgement> {
-    let unmet = trial.judgements.iter().filter(|judgement| !judgement.met);
-    unmet.filter(|it| tolerance(&trial.plan.expectations[it.expectation]) == Tolerance::EverySeed)
-}
-
-pub(super) fn tolerance(expectation: &Expectation) -> Tolerance {
-    let (Expectation::Guarantee { over, .. } | Expectation::Fact { over, .. }) = expectation;
-    *over
 }
 
 /// Returns the finding and the verdicts of a trial with their evidence; the text ends in a line end.
@@ -55,7 +44,7 @@ fn list(trial: &Trial, entries: &[Entry], look: &Look) -> String {
         }
         // Unknowns with the same reason share its text.
         if !prominent[..index].iter().any(|it| shares_reason(trial, entry, it)) {
-            list.surveyed(entry, &prominent);
+            list.surveyed(entry);
             let same = prominent[index + 1..].iter().filter(|it| shares_reason(trial, entry, it));
             let same = names(same.copied());
             if !same.is_empty() {
@@ -96,14 +85,18 @@ struct List<'a> {
     look: &'a Look,
     /// The widths of the columns for the guarantee and its subject.
     widths: (usize, usize),
-    /// The causes whose evidence and remedy were shown.
-    explained: Vec<Cause>,
+    /// The violations whose evidence was shown.
+    explained: Vec<&'a Violation>,
     out: String,
 }
 
-impl List<'_> {
+impl<'a> List<'a> {
+    fn is_explained(&self, cause: Cause) -> bool {
+        self.explained.iter().any(|violation| violation.cause == cause)
+    }
+
     /// Writes a verdict or a fact that the scenario has an expectation for.
-    fn expected(&mut self, judgement: &Judgement) {
+    fn expected(&mut self, judgement: &'a Judgement) {
         let expectation = &self.trial.plan.expectations[judgement.expectation];
         let mut text = outcome(self.trial, judgement);
         if judgement.met && matches!(judgement.verdict, Some(Verdict::Holds { .. })) {
@@ -112,7 +105,9 @@ impl List<'_> {
         self.headline(&sign(judgement, expectation), &words::subject(expectation), &text);
         if let Some(Verdict::Violated { violations }) = &judgement.verdict {
             for (cause, same) in by_cause(violations) {
-                self.evidence(cause, &same, judgement.met);
+                if !judgement.met || self.explained.iter().all(|it| it.why != same[0].why) {
+                    self.evidence(cause, &same, judgement.met);
+                }
             }
         }
         if let Some(say) = say(expectation).filter(|_| judgement.met) {
@@ -120,8 +115,8 @@ impl List<'_> {
         }
     }
 
-    /// Writes a verdict without an expectation. It leaves out the evidence of a cause that another one explains.
-    fn surveyed(&mut self, entry: &Entry, all: &[&Entry]) {
+    /// Writes a verdict without an expectation. It leaves out the evidence of a cause that an earlier one has shown.
+    fn surveyed(&mut self, entry: &'a Entry) {
         let mut text = without_end(self.trial, &entry.actual);
         let sign = match entry.verdict {
             Verdict::Holds { .. } => Tone::Good.paint("✓"),
@@ -135,9 +130,7 @@ impl List<'_> {
         };
         self.headline(&sign, &(entry.guarantee.to_string(), entry.of.clone()), &text);
         for (cause, same) in by_cause(entry.violations()) {
-            let expected = all.iter().filter(|it| it.judgement(self.trial).is_some());
-            let is_expected = expected.flat_map(|it| it.violations()).any(|it| it.cause == cause);
-            if !is_expected && !self.explained.contains(&cause) {
+            if !self.is_explained(cause) {
                 self.evidence(cause, &same, true);
             }
         }
@@ -161,7 +154,9 @@ impl List<'_> {
     }
 
     /// Writes the first of the violations that have this cause, and then what to change.
-    fn evidence(&mut self, cause: Cause, same: &[&Violation], met: bool) {
+    fn evidence(&mut self, cause: Cause, same: &[&'a Violation], met: bool) {
+        let is_new = !self.is_explained(cause);
+        self.explained.push(same[0]);
         let List { trial, look, out, .. } = self;
         let because = below(&format!("because {cause}"), 8, look).replacen(' ', "  ", 1);
         let because = if met { because } else { Tone::Doubt.paint(&because) };
@@ -178,8 +173,7 @@ impl List<'_> {
                 words::thousands(same.len() - 1)
             ));
         }
-        if !self.explained.contains(&cause) {
-            self.explained.push(cause);
+        if is_new {
             let advice = below(&advice(trial, violation), 10, look);
             out.push_str(&format!("        {} {advice}\n", Tone::Accent.paint("→")));
         }

@@ -53,8 +53,8 @@ impl Picture {
             for (index, now) in rows(event).into_iter().enumerate() {
                 if last[index] != now {
                     last[index].clone_from(&now);
-                    let (table, row) = (self.tables.len(), index.checked_sub(1));
-                    self.changes.push(Change { event, table, row, now });
+                    let row = index.checked_sub(1);
+                    self.changes.push(Change { event, table: self.tables.len(), row, now });
                 }
             }
         }

@@ -125,7 +125,9 @@ impl<'a> Copies<'a> {
     }
 
     fn elected(&self, event: &Event, was: Option<&NodeName>, how: ElectionKind) -> StoryLine {
-        let (partition, epoch, isr) = (self.partition, self.epoch(), self.isr());
+        let partition = self.partition;
+        let epoch = self.epoch();
+        let isr = self.isr();
         let Some(leader) = self.leader() else {
             let text = format!(
                 "{partition}, epoch {epoch}: no live replica is known to have every record; ISR {isr}"

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use retrial_checker::{Trial, Verdict};
+use retrial_checker::{Trial, TrialEnd, Verdict};
 use retrial_history::{
-    Delivery, EffectSetup, Event, EventId, EventKind, ProgramEvent, RecordId, TrialEvent,
-    Uncertainty,
+    Delivery, EffectSetup, Event, EventId, EventKind, ProgramEvent, RecordId, Uncertainty,
 };
 use retrial_plan::{Cause, Command, Plan};
 use retrial_types::{Offset, TopicPartition};
@@ -111,14 +110,27 @@ fn a_verdict_that_holds_has_its_basis_in_json() {
 }
 
 #[test]
+fn the_first_violation_of_a_cause_has_its_evidence_and_then_the_remedy() {
+    let text = flat(&verdicts(&report(&open(sample::COMMITTED_FIRST)), &look()));
+    let remedy = Cause::CommittedBeforeProcessing.remedy();
+    let parts = ["processed-at-least-once", "because", "crashed after", remedy, "no-commit-passes"];
+    assert!(parts.map(|part| text.find(part).unwrap()).is_sorted(), "{text}");
+    assert_eq!(text.matches(remedy).count(), 1, "{text}");
+}
+
+#[test]
 fn the_finding_counts_records_and_never_calls_an_unknown_good() {
     let twice = FLAWLESS.replace("processes 0..9", "processes 0..9\nbilling/1 processes 4");
-    let failed = TrialEvent::SetupFailed { client: "billing/1".into(), what: "no host".into() };
+    let failed = TrialEnd::SetupFailed {
+        client: "billing/1".into(),
+        what: "no host".into(),
+        output: Default::default(),
+    };
     for (trial, expected) in [
         (open(sample::COMMITTED_FIRST), "3 orders were lost."),
         (open(&twice), "One of the orders was processed twice."),
         (uncertain(open(FLAWLESS), "a"), "It is unknown whether billing lost or repeated records."),
-        (with(open(FLAWLESS), "trial", failed), "The set-up failed, so nothing was tested."),
+        (Trial { end: failed, ..open(FLAWLESS) }, "The set-up failed, so nothing was tested."),
     ] {
         assert_eq!(finding(&report(&trial)), [expected]);
     }

@@ -6,7 +6,8 @@ import { seconds } from "time";
 
 /** The result of the run in plain words, in the tone of its worst verdict. */
 export const Finding = ({ run }) => {
-  const [tone] = run.result.end === "finished" && run.verdicts.length > 0 ? toneOf(run.verdicts[0]) : ["doubt"];
+  const [worst] = run.verdicts.length > 0 ? toneOf(run.verdicts[0]) : ["doubt"];
+  const tone = worst === "good" && !run.result.passed ? "doubt" : worst;
   return html`<p class="finding ${tone}"><b>${run.finding.join(" ")}</b></p>`;
 };
 
