@@ -9,7 +9,7 @@ use retrial_plan::{Exemption, Guarantee};
 use retrial_types::SortedMap;
 
 use crate::faults::FaultModel;
-use crate::verdict::{HIDDEN_BY_KILL, Verdict, subject_matter, unknown};
+use crate::verdict::{HIDDEN_BY_KILL, HIDDEN_IN_CLIENT, Verdict, subject_matter, unknown};
 
 /// The name in `of` of a guarantee about the whole cluster.
 pub(crate) const CLUSTER: &str = "cluster";
@@ -62,10 +62,18 @@ impl<'a> Judge<'a> {
                 unit: subject_matter(guarantee).0,
                 under: FaultModel::of(model, retrial_guarantees::last_work(model, guarantee, of)),
                 excluded,
-                caveat: (guarantee.is_about_work() && self.may_have_lost_lines(of))
-                    .then_some(HIDDEN_BY_KILL),
+                caveat: self.caveat(guarantee, of),
             },
         }
+    }
+
+    /// Returns what a fault may have hidden of a real program.
+    fn caveat(&self, guarantee: Guarantee, of: &str) -> Option<&'static str> {
+        if guarantee == Guarantee::WritesAccepted {
+            let is_exposed = self.model.is_program(of) && !self.model.injected.is_empty();
+            return is_exposed.then_some(HIDDEN_IN_CLIENT);
+        }
+        (guarantee.is_about_work() && self.may_have_lost_lines(of)).then_some(HIDDEN_BY_KILL)
     }
 
     /// True if a member was killed whose effects are printed lines.

@@ -45,6 +45,10 @@ pub enum Verdict {
 pub(crate) const HIDDEN_BY_KILL: &str =
     "effects are printed lines, and a kill can hide those still in a buffer";
 
+/// The caveat of `writes-accepted` for a real program under faults.
+pub(crate) const HIDDEN_IN_CLIENT: &str =
+    "records that the client library drops before it sends them do not show";
+
 impl Verdict {
     /// Returns `holds: 12 records checked under 1 broker crash`, `violated: orders-0@2..4 (retry-duplicate)` or
     /// `unknown: ...`.

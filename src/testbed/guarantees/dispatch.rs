@@ -17,12 +17,14 @@ pub fn check<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &'a str) -> Opt
         return Some(Check::unknown(unknown));
     }
     let unread = model.leaderless(of).filter(|_| guarantee != Guarantee::WritesAccepted);
-    // An uncertain move begins a new position, so no anomaly depends on it. Their absence does.
-    let is_about_positions = matches!(
-        guarantee,
-        Guarantee::MonotonePolls | Guarantee::NoSkip | Guarantee::PositionsFollowCommits
-    );
-    let uncertain = model.uncertainty(of, Uncertainty::Positions).filter(|_| is_about_positions);
+    // No anomaly of these depends on what is uncertain. Their absence does.
+    let uncertain = match guarantee {
+        Guarantee::MonotonePolls | Guarantee::NoSkip | Guarantee::PositionsFollowCommits => {
+            model.uncertainty(of, Uncertainty::Positions)
+        }
+        Guarantee::WritesAccepted => model.uncertainty(of, Uncertainty::Drops),
+        _ => None,
+    };
     Some(
         function(model, of)
             .or_unknown(unread.map(Unknown::Leaderless).or(uncertain.map(Unknown::Uncertain))),

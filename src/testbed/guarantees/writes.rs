@@ -15,7 +15,8 @@ use crate::check::Check;
 ///
 /// *Excludes* `aborted-by-program` and `append-unconfirmed`.
 ///
-/// *Does not check* records that a real program's library drops before they leave it, nor aborted transactions of a group's
+/// *Does not check* records that a real program's library drops before they leave it (skipped sequence numbers make the
+/// verdict unknown), nor aborted transactions of a group's
 /// members, which do that work again.
 pub(crate) fn writes_accepted<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     let senders = model.history.setup.producers.keys();

@@ -36,7 +36,7 @@ macro_rules! kinds {
     };
 }
 
-// `DamagedLog` and those from `BrokerCrash` to `FailingHandler` have events of their own, and no `MachineEvent::Fault`.
+// `DamagedLog`, `ServiceCrash` and those from `BrokerCrash` to `FailingHandler` have events of their own, and no `MachineEvent::Fault`.
 kinds! {
     Sever "severed link" "severed links"
     Hold "held link" "held links"
@@ -59,4 +59,5 @@ kinds! {
     FailingHandler "failing handler" "failing handlers"
     ForgottenConnections "forgotten connection" "forgotten connections"
     DamagedLog "damaged log" "damaged logs"
+    ServiceCrash "service crash" "service crashes"
 }

@@ -33,6 +33,8 @@ pub enum Uncertainty {
     Positions,
     /// Whether equal records are one send or several.
     Sends,
+    /// Which records the client library dropped before they left it, and whether the program sent them again.
+    Drops,
 }
 
 /// An act of the program around a client.

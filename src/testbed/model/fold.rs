@@ -8,7 +8,7 @@ use retrial_history::{
     ProgramEvent, RecordId, TrialEvent,
 };
 use retrial_plan::EffectKind;
-use retrial_types::{Offset, SortedMap, TopicPartition};
+use retrial_types::{Offset, SortedMap, TopicPartition, node_id};
 use rustc_hash::FxHashMap as HashMap;
 
 use crate::records::{Acked, FinalLog};
@@ -118,6 +118,7 @@ impl<'a> Model<'a> {
                     || self.group_of(&event.node).is_some();
                 match (loss, is_client) {
                     (Loss::Nothing, _) => return None,
+                    (_, false) if node_id(&event.node).is_none() => FaultKind::ServiceCrash,
                     (Loss::Power, true) => FaultKind::ClientPowerLoss,
                     (Loss::Power, false) => FaultKind::BrokerPowerLoss,
                     (Loss::Process, true) => FaultKind::ClientCrash,

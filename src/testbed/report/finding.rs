@@ -59,6 +59,11 @@ fn violated(report: &Report) -> Vec<String> {
         let harmed = report.violations().filter(|(entry, _)| guarantees.contains(&entry.guarantee));
         let records: SortedSet<&RecordAt> = harmed.flat_map(|(_, it)| &it.records).collect();
         if !records.is_empty() {
+            let harm = if harm == "lost" && are_waiting(report, &records) {
+                "never processed"
+            } else {
+                harm
+            };
             sentences.push(format!("{} {harm}.", subject(&records)));
         }
     }
@@ -72,6 +77,15 @@ fn violated(report: &Report) -> Vec<String> {
         sentences.push(in_words(entry));
     }
     sentences
+}
+
+/// True if the records are still ahead of a group that has stopped.
+fn are_waiting(report: &Report, records: &SortedSet<&RecordAt>) -> bool {
+    let lags = report.violations().filter(|(entry, _)| entry.guarantee == Guarantee::LagDrains);
+    let reached: Vec<&RecordAt> = lags.flat_map(|(_, it)| &it.records).collect();
+    records.iter().all(|record| {
+        reached.iter().any(|it| it.partition == record.partition && it.offset <= record.offset)
+    })
 }
 
 fn in_words(Entry { guarantee, of, .. }: &Entry) -> String {

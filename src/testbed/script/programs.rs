@@ -35,9 +35,14 @@ impl Script {
             }
             // `is-unsure positions`
             "is-unsure" => {
-                use retrial_history::Uncertainty::{Effects, Positions, Sends};
-                let mut all =
-                    [("effects", Effects), ("positions", Positions), ("sends", Sends)].into_iter();
+                use retrial_history::Uncertainty::{Drops, Effects, Positions, Sends};
+                let mut all = [
+                    ("effects", Effects),
+                    ("positions", Positions),
+                    ("sends", Sends),
+                    ("drops", Drops),
+                ]
+                .into_iter();
                 let (_, about) = all.find(|(name, _)| *name == words[0]).unwrap();
                 self.event(
                     node,

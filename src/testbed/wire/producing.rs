@@ -64,6 +64,9 @@ impl Wire {
             Some(id) => self.transactional_producer(origin, id),
             None => self.producer(origin, session.map(|(id, _)| id), request.acks),
         };
+        if let Some(session) = session {
+            self.check_sequence(producer, (session, partition.clone()), batch);
+        }
         let mut records = Vec::new();
         let mut retried = None;
         let mut tombstones = true;
@@ -108,6 +111,30 @@ impl Wire {
         };
         self.written.note_producer(&self.producers[producer].node, setup);
         Some(Sending { partition: partition.clone(), records })
+    }
+
+    /// Reports sequence numbers that a producer has used up without sending their records.
+    fn check_sequence(
+        &mut self,
+        producer: usize,
+        line: ((i64, i16), TopicPartition),
+        batch: &Batch,
+    ) {
+        let first = batch.header.base_sequence.0;
+        let after = first.saturating_add(batch.header.last_offset_delta).saturating_add(1);
+        let partition = line.1.clone();
+        let next = self.sequences.entry(line).or_insert(first);
+        let expected = std::mem::replace(next, after.max(*next));
+        if first > expected {
+            let node = Arc::clone(&self.producers[producer].node);
+            let reason = format!(
+                "{node} skipped the sequence numbers {expected}..{} of {partition}, so its client library dropped \
+                 records before it sent them. Expect the fact `records` to see whether the program sent them again",
+                first - 1
+            );
+            let about = Uncertainty::Drops;
+            self.tell(&node, ProgramEvent::Uncertain { about, reason: reason.into() });
+        }
     }
 
     fn scope(&self, origin: &Origin, producer: usize) -> Scope {

@@ -15,7 +15,7 @@ use retrial_history::{
 };
 use retrial_protocol::message::{RequestHead, decode_request, decode_response};
 use retrial_protocol::{ResponseError, codecs::Codec, exception::exception_of};
-use retrial_types::SortedSet;
+use retrial_types::{SortedMap, SortedSet, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
 use crate::consuming::{Fetch, Session};
@@ -37,6 +37,8 @@ pub struct Wire {
     pub(crate) sends: Sends,
     /// The producers and topics whose sends are reported as uncertain.
     pub(crate) ambiguous: SortedSet<(NodeName, Arc<str>)>,
+    /// The sequence number after the highest one that was sent, by producer id, epoch and partition.
+    pub(crate) sequences: SortedMap<((i64, i16), TopicPartition), i32>,
     /// The number of transactions that have begun.
     pub(crate) transactions: u64,
     /// The first one is that of the scenario's group.
@@ -126,6 +128,7 @@ impl Wire {
             producers: Vec::new(),
             sends: Sends::default(),
             ambiguous: SortedSet::new(),
+            sequences: SortedMap::new(),
             transactions: 0,
             has_effects: false,
             seen: Seen::default(),

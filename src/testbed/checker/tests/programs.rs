@@ -140,6 +140,17 @@ const UNKNOWN: &str = "
     * billing/1 processes 0 => billing/1 is-misconfigured no such host
     = unknown billing processed-at-least-once lag-drains
 
+    # a library may drop records that never leave it
+    shop-is-a-program
+    payments crashes
+    shop acks 0
+    log 0
+    = holds shop writes-accepted
+    ! holds: 1 send checked under 1 service crash; records that the client library drops before it sends them do not show
+    * log 0 => shop is-unsure drops; log 0
+    = unknown shop writes-accepted
+    = holds shop partition-order
+
     # a kill can hide printed lines
     is-a-program
     shop acks 0

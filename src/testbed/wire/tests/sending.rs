@@ -243,3 +243,13 @@ fn a_new_epoch_ends_the_open_transaction() {
     app.send_in_transaction("one", "a", (7, 1, 0));
     assert_eq!(app.told(), "begun; sent app#0; ok app#0; initialised; begun; sent app#1; ok app#1");
 }
+
+#[test]
+fn skipped_sequence_numbers_show_records_that_never_left_the_client() {
+    for (sequence, is_uncertain) in [(2, false), (3, true)] {
+        let mut app = Process::new();
+        app.deliver(&["a", "b"], 5, (7, 0, 0));
+        app.deliver(&["c"], 6, (7, 0, sequence));
+        assert_eq!(app.told().contains("uncertain Drops"), is_uncertain);
+    }
+}
