@@ -199,7 +199,11 @@ impl Progress {
         let group = account.work.groups.get(name)?;
         let (partition, offset, _) = process.hand.keys().find(|place| {
             let (partition, offset, _) = place;
-            group.is_undone(place) && account.committed(name, partition) <= *offset
+            // A retry topic may be read by another group of the process, which then commits it.
+            let readers = process.received.keys().filter(|(_, read)| read == partition);
+            let reader = readers.min().and_then(|(client, _)| client.split_once('+'));
+            let committer = reader.map_or(&**name, |(_, own)| own);
+            group.is_undone(place) && account.committed(committer, partition) <= *offset
         })?;
         Some(format!("it holds {partition}@{offset}, which it has neither finished nor committed"))
     }
