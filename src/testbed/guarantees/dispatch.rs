@@ -79,15 +79,18 @@ fn function_of(guarantee: Guarantee) -> Option<Function> {
 /// Returns why the history cannot show whether the guarantee holds.
 fn precondition<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &str) -> Option<Unknown<'a>> {
     use Guarantee::*;
-    if let Some(failure) = model.setup_failure {
-        return Some(Unknown::SetupFailed(failure));
-    }
     let needs_offsets = matches!(guarantee, TopicOrder | NoCommitPassesUnprocessed | NoSkip)
         || matches!(guarantee, PositionsFollowCommits | MonotonePolls | GroupSettles | OneOwner)
         || matches!(guarantee, LosersCannotCommit | OnlyMovedPartitionsStop)
         || guarantee == StaticMembersKeepPartitions;
-    if needs_offsets && model.shares.contains_key(of) {
+    let is_share = model.shares.contains_key(of);
+    if (needs_offsets && is_share)
+        || (matches!(guarantee, OneHolder | AcknowledgedIsFinal) && !is_share)
+    {
         return Some(Unknown::NotApplicable);
+    }
+    if let Some(failure) = model.setup_failure {
+        return Some(Unknown::SetupFailed(failure));
     }
     match guarantee {
         NoDuplicateAppend | PartitionOrder | KeyOrder => {

@@ -107,7 +107,7 @@ fn not_fenced(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<Violat
     let mut acks = transaction.sent.iter().filter_map(|record| model.ack_of(record));
     let (acked, event, what) = match acks.clone().find(|it| model.sent(it.record) > Some(replaced))
     {
-        Some(acked) => (acked.clone(), acked.event, format!("{} was sent and acked", acked.record)),
+        Some(acked) => (acked, acked.event, format!("{} was sent and acked", acked.record)),
         None => {
             let (told, _) = transaction.told.filter(|(_, it)| *it == TransactionResult::Commit)?;
             transaction.commit_asked.filter(|asked| *asked > replaced)?;
