@@ -30,17 +30,16 @@ mod transactions;
 pub use clients::{is_part_of, machine_of};
 pub use compaction::{covers, has_old_value, may_remove, tombstone_removal};
 pub use damage::{damage_before, is_stopped_by_damage};
-pub use groups::{Commit, CommitCall, Doings, GroupLog, Join, OffsetWrite, first_after};
-pub use holdings::{Holding, Holdings, changes_holdings, ends_holding};
-pub use ledger::{Entries, Entry, Ledgers, Seen, WorkId};
+pub use groups::{Commit, CommitCall, Join, OffsetWrite, first_after};
+pub use holdings::{Holding, changes_holdings, ends_holding};
+pub use ledger::{Entry, Seen};
 pub use model::{A_MINUTE, Model};
 pub use queries::{HiddenWork, NoEnd};
 pub use records::{Acked, FinalLog};
-pub use shares::{Hold, ShareGroup, Told};
-pub use tenures::{Tenure, Tenures, withdrawal};
+pub use shares::{Hold, ShareGroup};
+pub use tenures::{Tenure, withdrawal};
 pub use timelines::{
-    AcceptedCommit, Assignment, BrokerState, ConsumerTimeline, END, GroupTimeline, Incarnation,
-    Incarnations, Leadership, MachineState, OFFSETS_TOPIC, ReplicaLog, TRANSACTIONS_TOPIC,
-    Timeline, Timelines,
+    Assignment, BrokerState, END, Incarnation, MachineState, OFFSETS_TOPIC, ReplicaLog,
+    TRANSACTIONS_TOPIC, Timeline, Timelines,
 };
 pub use transactions::{Append, Promise, Transaction, Transactions};

@@ -10,7 +10,7 @@ mod timeline;
 mod whole;
 
 pub use coordinators::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-pub use groups::{AcceptedCommit, Assignment, ConsumerTimeline, GroupTimeline};
-pub use partitions::{Incarnation, Incarnations, Leadership, ReplicaLog};
+pub use groups::Assignment;
+pub use partitions::{Incarnation, ReplicaLog};
 pub use timeline::{END, Timeline};
 pub use whole::{BrokerState, MachineState, Timelines};
