@@ -10,6 +10,7 @@ mod timeline;
 mod whole;
 
 pub use coordinators::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+pub(crate) use groups::AcceptedCommit;
 pub use groups::Assignment;
 pub use partitions::{Incarnation, ReplicaLog};
 pub use timeline::{END, Timeline};
