@@ -87,9 +87,11 @@ fn all_done<'a>(
 /// `processed-at-most-once`, `effect-at-most-once`: no record is done twice.
 ///
 /// *Examines* every record that the group did. Processing is repeated if a handler finishes the record at one offset twice,
-/// also in a transaction that is aborted, or finishes two copies that the group itself sent to a retry topic. An effect is
+/// or finishes two copies that the group itself sent to a retry topic. An effect is
 /// repeated if a piece of work has it twice from any of its copies, or has both an alternative effect and the required
 /// ones. A sink that upserts by offset shows one effect for each offset.
+///
+/// *Excludes* `uncommitted-transaction`: a real program shows its processing only by its effects, and aborted outputs are none.
 ///
 /// *Does not check* effects that the history cannot show, such as a printed line that was still in the program's buffer when
 /// it was killed.
@@ -108,6 +110,15 @@ pub(crate) fn at_most_once<'a>(
         let events = measure.of(record.entry);
         check.checked += u64::from(!events.is_empty());
         let twice = match measure {
+            Measure::Processing if is_program(model, group) => {
+                let counted = model.repeated_effect(group, &record.entry.effects);
+                if counted.is_none() && events.len() > 1 && has_aborted_output(model, record.entry)
+                {
+                    check.exclude(Exemption::UncommittedTransaction);
+                    continue;
+                }
+                events.first_chunk().copied()
+            }
             Measure::Processing => events.first_chunk().copied(),
             Measure::Effects if sink == EffectKind::Upsert => None,
             Measure::Effects => model.repeated_effect(group, events),
@@ -124,6 +135,10 @@ pub(crate) fn at_most_once<'a>(
         })
     });
     check.with(repeated).with(copied.collect())
+}
+
+fn has_aborted_output(model: &Model<'_>, entry: &Entry) -> bool {
+    entry.outputs.iter().any(|output| model.transactions.may_be_aborted(output))
 }
 
 /// Returns how two copies of one piece of work repeat each other, if they do.

@@ -70,16 +70,18 @@ causes! {
     HandedOff => "Commit an offset only after the tasks have finished that record and all before it.";
     /// The handler failed on the record, and the loop went on with the next one.
     SkippedAfterError => "Retry the failed record, or write it to a dead-letter topic before you commit past it.";
-    /// The program received the record, went on without its effect, and committed past it.
+    /// The program received the record and committed past it, and the effect never came although the program lived on.
     SkippedByProgram =>
-        "Find the branch that drops such a record; if that is meant, name its outcome as an alternative effect.";
+        "Find the branch that drops such a record or the buffer that keeps it, or name that outcome as an alternative effect.";
     /// A process stopped while it had the record. The next one received it again and dropped it, as if it were done.
     SkippedAsDuplicate => "Mark a record as done in the same transaction as its work, and not before.";
+    /// The program made its call, and the service dropped it, because an earlier call had the same idempotency key.
+    CallDeduplicated => "Derive the idempotency key from the record's own id, so that different records never share one.";
     /// A consumer read records again that it had finished, without a rebalance or a reset. The program called seek(), or its
     /// client library has a bug.
     Rewound => "Seek only to unfinished records; if the program never seeks, upgrade its client library.";
     /// A member had several records in hand, and finished a later one first.
-    ParallelWorkers => "Give all records of one key to the same worker.";
+    ParallelWorkers => "Work on the records of one key one at a time, in the order of their offsets.";
     /// The record went through a retry topic, and later records were finished meanwhile.
     RetryTopic => "Retry in place where order matters, or send the later records of that key the same way.";
     /// A bug: a running member stopped its heartbeats, was removed from its group, and never joined again.

@@ -49,6 +49,14 @@ impl Script {
                     ProgramEvent::Uncertain { about, reason: "it does not show".into() },
                 );
             }
+            // `payments ignores billing/1`: a service accepts a call without doing its work.
+            "ignores" => {
+                let request = "POST /charges".into();
+                self.event(
+                    node,
+                    ProgramEvent::Called { caller: words[0].into(), request, has_worked: false },
+                );
+            }
             "is-cut-off" => {
                 let what = words.join(" ").into();
                 let key = "run.idle-timeout".into();

@@ -88,6 +88,28 @@ const EFFECTS: &str = "
     * billing/1 processes 0 => billing/1 processes 0..1
     = retry-duplicate billing effect-at-most-once 0@1
 
+    # a transaction is aborted, and its record is done again
+    is-a-program
+    produces
+    shop acks 0
+    billing/1 initialises app
+    billing/1 polls 0
+    billing/1 opens
+    billing/1 acks refunds-0@0=billing/1#0
+    billing/1 outputs 0 0 billing/1#0
+    billing/1 finishes 0
+    billing/1 ends abort
+    billing/1 opens
+    billing/1 acks refunds-0@2=billing/1#1
+    billing/1 outputs 0 0 billing/1#1
+    billing/1 finishes 0
+    billing/1 ends commit
+    b1 holds refunds-0 4 7@0 7@1:abort 7@2 7@3:commit
+    log 0 refunds-0@0 refunds-0@2
+    = holds billing processed-exactly-once effect-exactly-once
+    * abort => commit
+    = violated billing processed-at-most-once effect-at-most-once
+
     # workers finish records in another order
     is-a-program
     has-keys
@@ -170,6 +192,10 @@ const CAUSES: &str = "
     billing/1 commits 2
     log 0..1
     = skipped-by-program billing effect-at-least-once no-commit-passes-unprocessed 0@1
+    * billing/1 commits 2 => payments ignores billing/1; billing/1 commits 2
+    = call-deduplicated billing effect-at-least-once 0@1
+    * billing/1 processes 0 => payments ignores billing/1; billing/1 processes 0
+    = skipped-by-program billing effect-at-least-once 0@1
     * billing/1 commits 2 => billing/1 commits 2; billing/1 crashes
     = committed-before-processing billing effect-at-least-once 0@1
     * billing/1 commits 2 => billing/1 crashes; billing/2 polls 1; billing/2 commits 2

@@ -1,7 +1,7 @@
 //! Finds causes that lie in a real program. Its inner state is hidden, so they rest on what it received, sent and showed.
 
 use retrial_guarantees::{CopyRepeated, DoneOutOfOrder, Place};
-use retrial_history::{Event, EventId, Fate, RecordId};
+use retrial_history::{Event, EventId, Fate, ProgramEvent, RecordId};
 use retrial_invariants::{Evidence, Reason, at};
 use retrial_model::{Commit, END, Entry, Promise, Transaction};
 use retrial_plan::{Cause, EffectKind};
@@ -133,6 +133,11 @@ pub(crate) fn why_dropped_by_program(
         let says = format!("{node} sent it on to {}", at(copy.partition, copy.offset));
         why.push(Evidence::new(copy.event, says));
         Cause::SkippedByProgram
+    } else if let Some(call) = deduplicated_call(case, group, (partition, offset), poll, commit) {
+        let says =
+            format!("{} took a call of {node} for a duplicate, by its idempotency key", call.node);
+        why.push(Evidence::new(call.id, says));
+        Cause::CallDeduplicated
     } else if let Some((first, stop)) = interrupted {
         why[0].says = format!("{node} received {place} again, and did not work on it").into();
         why.push(Evidence::new(first.id, format!("{} received {place}", first.node)));
@@ -146,6 +151,32 @@ pub(crate) fn why_dropped_by_program(
         Cause::SkippedByProgram
     };
     Some(Reason::new(cause, why))
+}
+
+/// Returns a call that a service accepted without doing its work, at the time when the record had its turn: after the
+/// member had finished the records before it, and before it finished a later one.
+fn deduplicated_call<'a>(
+    case: &Case<'a>,
+    group: &str,
+    (partition, offset): Place<'_>,
+    poll: &Event,
+    commit: EventId,
+) -> Option<&'a Event> {
+    let mut turn = poll.id..commit;
+    for seen in case.ledgers.seen_by(group).filter(|it| it.partition == partition) {
+        for done in seen.entry.processed.iter().filter(|it| (poll.id..commit).contains(it)) {
+            match seen.offset < offset {
+                true => turn.start = turn.start.max(*done),
+                false => turn.end = turn.end.min(*done),
+            }
+        }
+    }
+    let has_failed = case.doings.get(&*poll.node)?.failures.iter().any(|it| turn.contains(it));
+    let mut during = case.history.events.get(turn.start.0 as usize..turn.end.0 as usize)?.iter();
+    during.find(|event| {
+        matches!(event.kind.program(), Some(ProgramEvent::Called { caller, has_worked: false, .. })
+            if *caller == poll.node && !has_failed)
+    })
 }
 
 /// Returns why a commit passed a record that was not finished yet.
