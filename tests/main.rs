@@ -21,4 +21,5 @@ mod programs;
 mod scenarios;
 mod serve;
 mod tidy;
+mod truth;
 mod worlds;

@@ -1,0 +1,169 @@
+// The services in Go. The first argument selects one, and BUG=yes switches its bug on.
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+var services = map[string]func(){
+	"auditor":        auditor,
+	"batch-call":     batchCall,
+	"batch-line":     batchLine,
+	"binary-mirror":  binaryMirror,
+	"binary-shop":    binaryShop,
+	"commit-first":   commitFirst,
+	"dead-letter":    deadLetter,
+	"http-retry":     httpRetry,
+	"inbox":          inbox,
+	"key-workers":    keyWorkers,
+	"outbox":         outbox,
+	"own-resend":     ownResend,
+	"protobuf":       protobuf,
+	"protobuf-shop":  protobufShop,
+	"retry-topic":    retryTopic,
+	"slow-handler":   slowHandler,
+	"topic-ack":      topicAck,
+	"transactions":   transactions,
+	"two-effects":    twoEffects,
+	"two-groups":     twoGroups,
+	"unsafe-retries": unsafeRetries,
+}
+
+var (
+	ctx = context.Background()
+	bug = os.Getenv("BUG") == "yes"
+	web = &http.Client{Timeout: 2 * time.Second}
+)
+
+func main() {
+	services[os.Args[1]]()
+}
+
+// ledger writes one unbuffered line of the ground truth. ledger.py lists the entries.
+func ledger(fields ...any) {
+	fmt.Fprintln(os.Stderr, append([]any{"LEDGER"}, fields...)...)
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+// work takes as long as a database would.
+func work() {
+	time.Sleep(time.Duration(100+rand.IntN(200)) * time.Millisecond)
+}
+
+func brokers() kgo.Opt {
+	return kgo.SeedBrokers(strings.Split(os.Getenv("KAFKA_BOOTSTRAP_SERVERS"), ",")...)
+}
+
+func groupOptions(group string, topics ...string) []kgo.Opt {
+	return []kgo.Opt{
+		brokers(),
+		kgo.ConsumerGroup(group),
+		kgo.ConsumeTopics(topics...),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.SessionTimeout(6 * time.Second),
+		kgo.HeartbeatInterval(2 * time.Second),
+		kgo.RebalanceTimeout(10 * time.Second),
+	}
+}
+
+func connect(options ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(options...)
+	check(err)
+	return client
+}
+
+// join returns a member of a group that commits by hand.
+func join(group string, topics ...string) *kgo.Client {
+	return connect(append(groupOptions(group, topics...), kgo.DisableAutoCommit())...)
+}
+
+func poll(client *kgo.Client) []*kgo.Record {
+	return received(client, client.PollRecords(ctx, 5))
+}
+
+func received(client *kgo.Client, fetches kgo.Fetches) []*kgo.Record {
+	records := fetches.Records()
+	for _, record := range records {
+		ledger("got", client.OptValue(kgo.ConsumerGroup), record.Topic, record.Partition, record.Offset)
+	}
+	return records
+}
+
+func commit(client *kgo.Client, records ...*kgo.Record) {
+	if err := client.CommitRecords(ctx, records...); err != nil {
+		log.Print("commit failed: ", err)
+	}
+}
+
+// orderID decodes every format of order and invoice that the benchmark uses.
+func orderID(value []byte) string {
+	switch value[0] {
+	case '{':
+		var fields struct{ ID, Order json.RawMessage }
+		check(json.Unmarshal(value, &fields))
+		if fields.Order != nil {
+			return strings.Trim(string(fields.Order), `"`)
+		}
+		return strings.Trim(string(fields.ID), `"`)
+	case protobufID:
+		return string(value[2 : 2+value[1]])
+	case binaryMagic:
+		return strconv.Itoa(int(decodeBinary(value).ID))
+	}
+	return string(value)
+}
+
+// number returns 17 for the ids 17 and order-17.
+func number(id string) int {
+	n, err := strconv.Atoi(strings.TrimPrefix(id, "order-"))
+	check(err)
+	return n
+}
+
+func charge(id string) {
+	ledger("did", "billing", id)
+	fmt.Println("charged", id)
+}
+
+func invoice(order *kgo.Record) *kgo.Record {
+	value := fmt.Sprintf(`{"order": %q, "status": "invoiced"}`, orderID(order.Value))
+	return &kgo.Record{Topic: "invoices", Key: order.Key, Value: []byte(value)}
+}
+
+// post returns true if the service accepted the request.
+func post(url string, body []byte, idempotencyKey string) bool {
+	request, err := http.NewRequest("POST", url, bytes.NewReader(body))
+	check(err)
+	if idempotencyKey != "" {
+		request.Header.Set("X-Request-Id", idempotencyKey)
+	}
+	response, err := web.Do(request)
+	if err != nil {
+		return false
+	}
+	response.Body.Close()
+	return response.StatusCode < 300
+}
+
+// tag encodes ids for the service's access log, in a form that does not help Retrial to identify the records.
+func tag(ids string) string {
+	return fmt.Sprintf("x%x", ids)
+}

@@ -1,0 +1,28 @@
+package main
+
+import (
+	"log"
+	"time"
+)
+
+// slowHandler needs 100 seconds for a few orders. Bug: it skips an order after a timeout of 20 seconds.
+func slowHandler() {
+	client := join("billing", "orders")
+	for {
+		for _, order := range poll(client) {
+			id := orderID(order.Value)
+			switch {
+			case number(id)%30 != 29:
+				work()
+				charge(id)
+			case bug:
+				time.Sleep(20 * time.Second)
+				log.Print("timeout: not charged ", id)
+			default:
+				time.Sleep(100 * time.Second)
+				charge(id)
+			}
+			commit(client, order)
+		}
+	}
+}

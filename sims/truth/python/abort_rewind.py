@@ -1,0 +1,26 @@
+"""Writes an invoice for each order in a transaction. Bug: it does not rewind after an abort."""
+
+import json
+import os
+import random
+
+from confluent_kafka import Producer, TopicPartition
+from service import BROKERS, BUG, join, messages, work
+
+producer = Producer({**BROKERS, "transactional.id": os.environ["MEMBER"], "transaction.timeout.ms": 10000})
+producer.init_transactions()
+consumer = join({"enable.auto.commit": False})
+for message in messages(consumer):
+    order = json.loads(message.value())
+    producer.begin_transaction()
+    producer.produce("invoices", json.dumps({"order": order["id"], "total": order["amount"]}), message.key())
+    producer.flush()
+    work()
+    if random.random() < 0.1:  # the tax service is unavailable
+        producer.abort_transaction()
+        if not BUG:
+            consumer.seek(TopicPartition(message.topic(), message.partition(), message.offset()))
+        continue
+    position = TopicPartition(message.topic(), message.partition(), message.offset() + 1)
+    producer.send_offsets_to_transaction([position], consumer.consumer_group_metadata())
+    producer.commit_transaction()
