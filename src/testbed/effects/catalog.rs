@@ -18,16 +18,16 @@ pub(crate) struct Field {
     /// The number of records that have it, and the last of them.
     records: usize,
     last: Option<Work>,
-    /// Whether two records have the same code in it, and whether two have the same other word. These are kept apart, so
+    /// Whether two records have the same code in it, and the first other word that two have. These are kept apart, so
     /// that two malformed records do not spoil a field of ids.
     repeats_code: bool,
-    repeats_other: bool,
+    repeated_other: Option<String>,
 }
 
 impl Field {
     /// True if no two records have the same word of this kind in it.
     pub fn is_unique(&self, kind: Kind) -> bool {
-        !if kind == Kind::Code { self.repeats_code } else { self.repeats_other }
+        !if kind == Kind::Code { self.repeats_code } else { self.repeated_other.is_some() }
     }
 
     pub fn is_key(&self) -> bool {
@@ -63,8 +63,11 @@ impl Topic {
         self.by_last_name.get(name).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the top-level fields whose name says that they are the id.
-    pub fn id_fields(&self) -> Vec<usize> {
+    /// Returns the fields with the scenario's name for the id, or else the top-level fields that are named like an id.
+    pub fn id_fields(&self, id: Option<&str>) -> Vec<usize> {
+        if let Some(fields @ [_, ..]) = id.map(|id| self.fields_named(id)) {
+            return fields.to_vec();
+        }
         self.id_names.iter().filter_map(|name| self.by_path.get(name)).flatten().copied().collect()
     }
 
@@ -151,6 +154,30 @@ impl Catalog {
             .any(|it| !self.fields[it.field].is_unique(Kind::Code))
     }
 
+    /// Returns an id that several records have, if a word of the effect is in that field. `id` is the scenario's name for it.
+    pub fn shared_id(&self, mention: &Mention, id: Option<&str>) -> Option<&str> {
+        let words = mention.words();
+        words.iter().flat_map(|word| self.entries(&word.text)).find_map(|entry| {
+            let field = &self.fields[entry.field];
+            let is_id = self.topics[field.topic].id_fields(id).contains(&entry.field);
+            field.repeated_other.as_deref().filter(|_| is_id)
+        })
+    }
+
+    /// True if two effects of a record differ in a plain word or in a code of the record, as its line items do. Numbers and
+    /// other codes may be new in each attempt: times, counters, UUIDs.
+    pub fn are_different_parts(&self, work: Work, one: &[Word], other: &[Word]) -> bool {
+        let [one, other] = [one, other].map(|words| {
+            let lasting = words.iter().filter(|word| match word.kind {
+                Kind::Plain => true,
+                Kind::Code => self.contains(work, &word.text),
+                Kind::Number => false,
+            });
+            lasting.map(|word| &word.text).collect::<BTreeSet<_>>()
+        });
+        one != other
+    }
+
     pub fn entries(&self, word: &str) -> &[Entry] {
         self.by_word.get(word).map_or(&[], Vec::as_slice)
     }
@@ -193,7 +220,7 @@ impl Catalog {
                 records: 0,
                 last: None,
                 repeats_code: false,
-                repeats_other: false,
+                repeated_other: None,
             });
             number
         })
@@ -202,12 +229,12 @@ impl Catalog {
     fn add_word(&mut self, word: Word, entry: Entry) {
         let field = &mut self.fields[entry.field];
         field.records += usize::from(field.last.replace(entry.work) != Some(entry.work));
-        let entries = self.by_word.entry(word.text).or_default();
+        let entries = self.by_word.entry(word.text.clone()).or_default();
         match entries.iter().find(|known| known.field == entry.field) {
             None => entries.push(entry),
             Some(known) if known.work == entry.work => {}
             Some(_) if word.kind == Kind::Code => field.repeats_code = true,
-            Some(_) => field.repeats_other = true,
+            Some(_) => _ = field.repeated_other.get_or_insert(word.text),
         }
     }
 }

@@ -8,6 +8,8 @@
 //! | `words`, `binary` | split a record or an effect into words, each with the name of its field |
 //! | `catalog` | indexes the words of a group's records, and knows which fields are different in each record |
 //! | `rule` | looks up the words of an effect |
+//! | `rivals` | finds a second field of the effects that can be read as the id |
+//! | `wildcards` | compares the text that `{*}` matches in different lines |
 //! | `receipts` | knows which machine has received which record, and where |
 //! | `tracker` | follows records through members and retry topics, and returns the events |
 //!
@@ -17,10 +19,12 @@ mod binary;
 mod catalog;
 mod pattern;
 mod receipts;
+mod rivals;
 mod rule;
 #[cfg(test)]
 mod tests;
 mod tracker;
+mod wildcards;
 mod words;
 
 pub use receipts::Process;

@@ -6,6 +6,7 @@ use regex::Regex;
 use retrial_types::Offset;
 
 use crate::binary::is_binary;
+use crate::wildcards::Skipped;
 use crate::words::{KEY, Kind, Word, is_joiner, kind, words};
 
 /// The placeholders and their expressions.
@@ -28,6 +29,8 @@ pub(crate) struct Mention {
     pub place: Option<Place>,
     /// True if the scenario says that it is a list of ids.
     pub is_list: bool,
+    /// The text of each `{*}`.
+    pub skipped: Vec<Skipped>,
 }
 
 /// The place of a record, as far as an effect gives it.
@@ -106,8 +109,8 @@ pub(crate) struct Pattern {
     pub length: usize,
     /// The text before the first placeholder.
     start: String,
-    /// The placeholder of each capture.
-    names: Vec<&'static str>,
+    /// The placeholder of each capture, and whether a word in lower case follows it.
+    names: Vec<(&'static str, bool)>,
 }
 
 impl Pattern {
@@ -135,7 +138,7 @@ impl Pattern {
                     .strip_prefix('.')
                     .map_or_else(|| (*meaning).to_owned(), |count| format!("{any}{count}"));
                 expression += &format!("({meaning})");
-                names.push(name);
+                names.push((name, after.trim_start().starts_with(char::is_lowercase)));
                 rest = after;
             } else {
                 expression += &regex::escape(letter.encode_utf8(&mut [0; 4]));
@@ -159,17 +162,17 @@ impl Pattern {
         let mut topic = None;
         let mut partition = None;
         let mut offset = None;
-        for (name, text) in self.names.iter().zip(found.iter().skip(1)) {
+        for (&(name, is_before_word), text) in self.names.iter().zip(found.iter().skip(1)) {
             let text = text?.as_str();
-            match *name {
-                "*" => {}
+            match name {
+                "*" => mention.skipped.push(Skipped { text: text.to_owned(), is_before_word }),
                 "topic" => topic = Some(text.to_owned()),
                 "partition" => partition = Some(text.parse().ok()?),
                 "offset" => offset = Some(Offset(text.parse().ok()?)),
                 "key" => mention.key = text.into(),
                 _ => mention.texts.push(text.into()),
             }
-            mention.is_list |= *name == "records";
+            mention.is_list |= name == "records";
         }
         mention.place = offset.map(|offset| Place { topic, partition, offset });
         Some(mention)

@@ -22,10 +22,39 @@ pub(crate) enum Doubt {
     NoRecord,
     /// It can be read in several ways.
     Ambiguous,
+    /// It has one record's id several times, and may not mean that the work is repeated.
+    Recurring,
 }
 
-/// The records that an effect names, each with the number of times.
-pub(crate) type Named = BTreeMap<Work, usize>;
+/// The records that an effect names, in the order in which it first names them.
+pub(crate) type Named = Vec<Naming>;
+
+/// One record that an effect names.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Naming {
+    pub work: Work,
+    pub times: usize,
+    /// True if it is known to be in a batch that many times. Otherwise an id may recur for another reason, as in the
+    /// items of one order.
+    pub is_repeated: bool,
+}
+
+impl Naming {
+    fn once(work: Work) -> Named {
+        vec![Naming { work, times: 1, is_repeated: false }]
+    }
+}
+
+/// How often an effect names each record.
+type Counts = BTreeMap<Work, usize>;
+
+/// The records that one column of an effect names.
+struct Batch {
+    column: Vec<String>,
+    /// The fields of the records in which its words are.
+    fields: BTreeSet<usize>,
+    counts: Counts,
+}
 
 /// How much a word says about a record.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -71,7 +100,7 @@ impl Lookup<'_> {
         let hits: Vec<Hit<'_>> = words.iter().flat_map(|word| self.hits(word, is_list)).collect();
         let by = |evidence| {
             let hits: Vec<&Hit<'_>> = hits.iter().filter(|hit| hit.evidence == evidence).collect();
-            self.agreed(&hits, &words, mention.is_list)
+            Ok(self.in_order(&self.agreed(&hits, &words)?, &words, &all, mention.is_list))
         };
         let by_id = by(Evidence::Id);
         if by_id.is_ok() {
@@ -80,7 +109,7 @@ impl Lookup<'_> {
         let values = mention.texts.iter().filter(|text| !is_one_word(text));
         let mut works = values.filter_map(|text| self.catalog.with_value(text));
         if let Some(work) = works.find(|work| (self.is_received)(*work)) {
-            return Ok(Named::from([(work, 1)]));
+            return Ok(Naming::once(work));
         }
         match by_id {
             Err(Doubt::NoRecord) => match by(Evidence::OtherField) {
@@ -101,14 +130,6 @@ impl Lookup<'_> {
 
     fn is_unique(&self, field: usize, word: &Word) -> bool {
         self.catalog.fields[field].is_unique(word.kind)
-    }
-
-    /// Returns the fields that the scenario or their own names call the id.
-    fn id_fields(&self, topic: &Topic) -> Vec<usize> {
-        match self.id.map(|id| topic.fields_named(id)) {
-            Some(fields @ [_, ..]) => fields.to_vec(),
-            _ => topic.id_fields(),
-        }
     }
 
     /// False if the scenario names another field of these records as their id.
@@ -160,7 +181,7 @@ impl Lookup<'_> {
         }
         // One record may refer to another: {"id": "order-3", "replaces": "order-2"}.
         narrow(&mut entries, |it| self.topic(*it).fields_called(&word.path).contains(&it.field));
-        narrow(&mut entries, |it| self.id_fields(self.topic(*it)).contains(&it.field));
+        narrow(&mut entries, |it| self.topic(*it).id_fields(self.id).contains(&it.field));
         let unique = entries.iter().find(|entry| self.is_unique(entry.field, word)).copied();
         entries.retain(|it| {
             unique.is_some_and(|one| self.is_unique(it.field, word) || it.work != one.work)
@@ -171,7 +192,7 @@ impl Lookup<'_> {
     /// Returns what it means that a number or a plain word equals a unique field; `None` if it may be chance.
     fn evidence(&self, word: &Word, entry: Entry, is_list: bool) -> Option<Evidence> {
         let topic = self.topic(entry);
-        let ids = self.id_fields(topic);
+        let ids = topic.id_fields(self.id);
         let label = word.label();
         let is_named = |name: &str| label.last().is_some_and(|last| is_called(word, last, name));
         let same = topic.fields_called(&label);
@@ -194,9 +215,9 @@ impl Lookup<'_> {
     }
 
     /// Returns the records on which the hits agree. A batch is several words under one name that one field has.
-    fn agreed(&self, hits: &[&Hit<'_>], words: &[Word], is_list: bool) -> Result<Named, Doubt> {
+    fn agreed(&self, hits: &[&Hit<'_>], words: &[Word]) -> Result<Batch, Doubt> {
         let mut by_word: BTreeMap<(&str, &[String]), Work> = BTreeMap::new();
-        let mut readings: BTreeMap<(Vec<String>, usize), Named> = BTreeMap::new();
+        let mut readings: BTreeMap<(Vec<String>, usize), Counts> = BTreeMap::new();
         for Hit { word, entry, .. } in hits {
             if *by_word.entry((&word.text, &word.path)).or_insert(entry.work) != entry.work {
                 return Err(Doubt::Ambiguous);
@@ -214,7 +235,8 @@ impl Lookup<'_> {
         let batch = readings.iter().filter(|((other_name, other), _)| {
             other_name == name && (other == field || topic(other) != topic(field))
         });
-        let mut named: Named = batch.flat_map(|(_, named)| named.clone()).collect();
+        let fields = batch.clone().map(|((_, field), _)| *field).collect();
+        let mut named: Counts = batch.flat_map(|(_, named)| named.clone()).collect();
         let of_codes =
             hits.iter().any(|hit| hit.word.kind == Kind::Code && hit.entry.field == *field);
         for word in words.iter().filter(|word| word.kind != Kind::Code) {
@@ -237,25 +259,75 @@ impl Lookup<'_> {
                 }
             }
         }
-        if readings.values().flat_map(Named::keys).any(|work| !named.contains_key(work)) {
+        if readings.values().flat_map(Counts::keys).any(|work| !named.contains_key(work)) {
             return Err(Doubt::Ambiguous);
         }
-        if !is_list {
-            self.discount_echoes(&mut named, hits);
-        }
-        Ok(named)
+        Ok(Batch { column: name.clone(), fields, counts: named })
     }
 
-    /// Counts a record once if the effect repeats its id no more often than the record itself, as in its key and value.
-    fn discount_echoes(&self, named: &mut Named, hits: &[&Hit<'_>]) {
-        for (work, times) in named.iter_mut().filter(|(_, times)| **times > 1) {
-            let is_id = |word: &&Word| {
-                hits.iter().any(|hit| hit.entry.work == *work && hit.word.text == word.text)
-            };
-            if *times <= self.catalog.words_of(*work).iter().filter(is_id).count() {
-                *times = 1;
+    /// Returns the words of a batch by record, each with its position.
+    fn ids<'w>(&self, batch: &Batch, words: &'w [Word]) -> BTreeMap<Work, Vec<(usize, &'w Word)>> {
+        let mut ids: BTreeMap<Work, Vec<_>> = BTreeMap::new();
+        for (at, word) in words.iter().enumerate().filter(|(_, it)| it.column() == batch.column) {
+            if let Some(entry) =
+                self.entries(&word.text).find(|it| batch.fields.contains(&it.field))
+            {
+                ids.entry(entry.work).or_default().push((at, word));
             }
         }
+        ids
+    }
+
+    /// Puts the records into the order of their words. The keys of a map keep the order in which they were received.
+    fn in_order(&self, batch: &Batch, words: &[Word], all: &[Word], is_list: bool) -> Named {
+        let mut ids = self.ids(batch, words);
+        let mut named = Vec::new();
+        for (&work, &times) in &batch.counts {
+            let (positions, ids): (Vec<usize>, Vec<&Word>) =
+                ids.remove(&work).into_iter().flatten().unzip();
+            let position = positions.first().copied().filter(|at| !words[*at].is_unordered);
+            let naming = if is_list || times == 1 {
+                Naming { work, times, is_repeated: times > 1 }
+            } else {
+                self.recurring(work, times, &ids, all, batch.counts.len() > 1)
+            };
+            named.push((position, naming));
+        }
+        named.sort_by_key(|(position, _)| *position);
+        named.into_iter().map(|(_, naming)| naming).collect()
+    }
+
+    /// Decides what it means that an effect has a record's id several times.
+    fn recurring(
+        &self,
+        work: Work,
+        times: usize,
+        ids: &[&Word],
+        all: &[Word],
+        is_batch: bool,
+    ) -> Naming {
+        let elements: BTreeSet<usize> = ids.iter().filter_map(|word| word.element).collect();
+        let is_spread = elements.len() == times;
+        // The record may repeat its id itself, as in its key and value. Only its own lists explain several elements.
+        let mut own = self.catalog.words_of(work);
+        own.retain(|word| {
+            (!is_spread || word.element.is_some()) && ids.iter().any(|id| id.text == word.text)
+        });
+        if times <= own.len() {
+            return Naming { work, times: 1, is_repeated: false };
+        }
+        let elements: Vec<Vec<Word>> = elements
+            .into_iter()
+            .map(|element| all.iter().filter(|it| it.element == Some(element)).cloned().collect())
+            .collect();
+        let is_sure = self.id.is_some() || ids.iter().all(|word| word.kind == Kind::Code);
+        let are_alike = elements.windows(2).all(|pair| {
+            pair[0].iter().map(|it| &it.text).eq(pair[1].iter().map(|it| &it.text))
+                || (is_sure
+                    && is_batch
+                    && !self.catalog.are_different_parts(work, &pair[0], &pair[1]))
+        });
+        Naming { work, times, is_repeated: is_spread && are_alike }
     }
 
     /// Returns the record that a number or a plain word without a name identifies, if all other words are the record's too.
@@ -268,7 +340,7 @@ impl Lookup<'_> {
             {
                 let topic = self.topic(entry);
                 let field = &self.catalog.fields[entry.field];
-                let ids = self.id_fields(topic);
+                let ids = topic.id_fields(self.id);
                 if ids.contains(&entry.field)
                     || field.is_key()
                     || (ids.is_empty() && topic.is_usual(field))
@@ -284,7 +356,7 @@ impl Lookup<'_> {
         {
             return Err(Doubt::Ambiguous);
         }
-        Ok(Named::from([(work, 1)]))
+        Ok(Naming::once(work))
     }
 }
 

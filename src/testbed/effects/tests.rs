@@ -453,3 +453,142 @@ fn a_record_stays_the_same_work_through_retry_topics() {
     assert_eq!(group.finish(), "");
     assert_eq!(group.send(1, 3, "retry", "", "try again"), UNKNOWN);
 }
+
+/// Returns the reason of the only doubt among the events.
+fn reason(events: impl IntoIterator<Item = ProgramEvent>) -> String {
+    let reasons = events.into_iter().filter_map(|event| match event {
+        ProgramEvent::Uncertain { reason, .. } => Some(reason.to_string()),
+        _ => None,
+    });
+    reasons.collect()
+}
+
+#[test]
+fn a_second_field_that_may_be_the_id_is_doubted_until_the_scenario_names_one() {
+    let run = |id: Option<&str>, value: &str, others: [u64; 6]| {
+        let effects = [EffectPlan { id: id.map(str::to_owned), ..topic("out") }];
+        let mut group = Group::with(&effects, "", value);
+        let named = (0..).zip(others).map(|(own, other)| {
+            group.send(1, own, "out", "", &format!(r#"{{"id": {own}, "made_from": {other}}}"#))
+        });
+        let named = named.collect::<Vec<_>>().join(" ");
+        (named, reason(group.0.finish().into_iter().map(|(_, event)| event)))
+    };
+    for sources in [[0, 1, 2, 3, 5, 5], [0, 2, 4, 1, 3, 5], [2, 2, 2, 5, 5, 5]] {
+        let (_, reason) = run(None, ORDER, sources);
+        assert!(reason.contains(r#"id = "made_from""#), "{sources:?}: {reason}");
+    }
+    assert_eq!(
+        run(Some("made_from"), ORDER, [0, 1, 2, 3, 5, 5]),
+        ("0 1 2 3 5 5".into(), String::new())
+    );
+    assert_eq!(run(Some("id"), ORDER, [0, 1, 2, 3, 5, 5]), ("0 1 2 3 4 5".into(), String::new()));
+    assert_ne!(run(None, r#"{"id": {i}, "size": 5}"#, [0, 1, 2, 3, 5, 5]).1, "");
+    // The same reading, a quantity, a constant, and a number that is no id.
+    for others in [[0, 1, 2, 3, 4, 5], [1, 3, 2, 1, 1, 2], [9; 6], [1, 2, 3, 4, 5, 99]] {
+        assert_eq!(run(None, ORDER, others).1, "", "{others:?}");
+    }
+    assert_eq!(run(None, r#"{"id": {i}, "next": 1{i%3}}"#, [10, 11, 12, 10, 11, 12]).1, "");
+}
+
+#[test]
+fn a_batch_keeps_its_order_unless_it_is_a_map() {
+    check(
+        "",
+        ORDER,
+        &[("[4, 2, 3]", "4 2 3"), (r#"[{"id": 4, "quantity": 2}, {"id": 2}]"#, "4 2")],
+    );
+    check(
+        "",
+        "order-{i}",
+        &[("order-2 order-1", "2 1"), (r#"{"order-10": 5, "order-9": 7}"#, "9 10")],
+    );
+    let mut group = Group::with(&[line("charged {records}")], "", ORDER);
+    assert_eq!(group.print("charged 6 5"), "6 5");
+}
+
+#[test]
+fn a_record_that_is_twice_in_a_batch_counts_twice() {
+    check(
+        "{i}",
+        ORDER,
+        &[
+            (r#"{"ids": [3, 4, 4]}"#, "3 4 4"),
+            (r#"[{"id": 4, "tags": [7, 8]}, {"id": 3}, {"id": 4, "tags": [7, 8]}]"#, "4 4 3"),
+            (r#"[{"id": 4, "line": 1}, {"id": 4, "line": 2}]"#, UNKNOWN),
+        ],
+    );
+    check(
+        "order-{i}",
+        r#"{"id": "order-{i}"}"#,
+        &[
+            (
+                r#"[{"id": "order-3"}, {"id": "order-4", "at": 7}, {"id": "order-4", "at": 8}]"#,
+                "3 4 4",
+            ),
+            (
+                r#"[{"id": "order-3"}, {"id": "order-4", "sku": "hat"}, {"id": "order-4", "sku": "cap"}]"#,
+                UNKNOWN,
+            ),
+            ("order-4 order-4", "4"),
+        ],
+    );
+}
+
+#[test]
+fn a_wildcard_hides_a_prefix_but_no_failure() {
+    for (first, second, named) in [
+        ("12:00:01 INFO", "12:00:02 ERROR not", "4 unknown"),
+        ("12:00:01 INFO", "12:00:02 ERROR", "4 unknown"),
+        ("INFO successfully", "INFO not", "4 unknown"),
+        ("INFO", "INFO would have", "4 unknown"),
+        ("Dec 31 INFO main", "Jan  1 INFO worker", "4"),
+        ("INFO MainThread", "INFO Thread-1 (run all)", "4"),
+        ("[main] INFO a.Billing -", "[error-handler 2] INFO a.Retry -", "4"),
+        ("1 WARN", "2 WARN", "4"),
+    ] {
+        let mut group = Group::with(&[line("{*} charged {record}")], "", ORDER);
+        assert_eq!(group.print(&format!("{first} charged 3")), "3");
+        assert_eq!(group.print(&format!("{second} charged 4")), named, "{second}");
+    }
+    let mut group = Group::with(&[line("{*} charged {record}")], "", ORDER);
+    assert_eq!(group.print("ERROR not charged 4"), "4 unknown");
+    let mut group = Group::with(&[line("charged {record} for {*}")], "", ORDER);
+    let lines = ["charged 1 for Bob", "charged 2 for Jane Doe", "charged 3 for Bob: failed"];
+    assert_eq!(lines.map(|line| group.print(line)), ["1", "2", "3 unknown"]);
+}
+
+#[test]
+fn records_that_share_an_id_are_named_as_the_reason() {
+    for is_late in [false, true] {
+        let effects = [EffectPlan { id: Some("id".to_owned()), ..line("charged {record}") }];
+        let mut group = Group::with(&effects, "", ORDER);
+        let mut events = Vec::new();
+        if is_late {
+            events = group.0.printed(&member(1), "charged 1");
+        }
+        group.receive(13, "", br#"{"id": 4, "at": 99}"#);
+        if !is_late {
+            events = group.0.printed(&member(1), "charged 1");
+        }
+        events.extend(group.0.finish().into_iter().map(|(_, event)| event));
+        let reason = reason(events);
+        assert!(reason.contains("several records have the id 4"), "{reason}");
+    }
+}
+
+#[test]
+fn different_effects_of_one_delivery_may_be_parts_of_the_work() {
+    for (second, is_redelivered, named) in [
+        (r#"{"id": 3, "sku": "hat", "at": 200}"#, false, "3"),
+        (r#"{"id": 3, "sku": "cap", "at": 100}"#, false, "unknown 3"),
+        (r#"{"id": 3, "sku": "cap", "at": 100}"#, true, "3"),
+    ] {
+        let mut group = Group::with(&[topic("out")], "", ORDER);
+        assert_eq!(group.send(1, 0, "out", "", r#"{"id": 3, "sku": "hat", "at": 100}"#), "3");
+        if is_redelivered {
+            group.receive(3, "", b"");
+        }
+        assert_eq!(group.send(1, 1, "out", "", second), named, "{second}");
+    }
+}

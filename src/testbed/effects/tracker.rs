@@ -11,13 +11,17 @@ use rustc_hash::FxHashMap as HashMap;
 use crate::catalog::{Catalog, Work};
 use crate::pattern::{Mention, Pattern, url_decoded};
 use crate::receipts::{Process, Receipts};
-use crate::rule::{Doubt, Lookup, Named};
+use crate::rivals::{Instance, rival};
+use crate::rule::{Doubt, Lookup, Named, Naming};
+use crate::wildcards::{Skipped, Wording};
 use crate::words::name;
 
 /// The most characters of an effect that a message quotes.
 const QUOTED: usize = 120;
 
 const UNIQUE_ID: &str = "Put {uuid} into the record's value and into the effect";
+
+const ONE_EFFECT: &str = "Choose an effect that the program has once for each record, such as a line that it prints after the last part";
 
 /// A request to a service.
 #[derive(Clone, Copy, Debug)]
@@ -46,6 +50,10 @@ struct Effect {
     has_matched: bool,
     /// The words that its first line had beside the record's, and that line's text.
     prose: Option<(BTreeSet<String>, String)>,
+    /// The text of each `{*}` in its first line, and that line.
+    wording: Option<(Vec<Wording>, String)>,
+    /// For each record, the last instance that named only it: the machine, its number of receipts by then, and the text.
+    latest: HashMap<Work, (NodeName, usize, Mention)>,
     /// The first line or call that matched only in part.
     near_miss: Option<(NodeName, String)>,
 }
@@ -200,7 +208,7 @@ impl Tracker {
             Err(doubt) if is_read => {
                 let what =
                     format!("the record `{}` that the program sent to {topic}", quoted(&mention));
-                self.doubt(None, format!("{what} {}", self.explain(doubt, &mention)))
+                self.doubt(None, format!("{what} {}", self.explain(doubt, None, &mention)))
             }
             Err(_) => Vec::new(),
         }
@@ -225,7 +233,10 @@ impl Tracker {
         if pattern.begins_twice(line) {
             return self.torn(effect, line);
         }
-        self.observe(by, effect, mention, None)
+        let skipped = mention.skipped.clone();
+        let mut events = self.observe(by, effect, mention, None);
+        events.extend(self.compare_skipped(by, effect, line, &skipped, &events));
+        events
     }
 
     /// Notes the beginning of a line that a process never ended, because it was killed or the trial ended.
@@ -271,19 +282,49 @@ impl Tracker {
             }
         }
         let changed = self.attributions.iter().filter(|it| {
-            self.look_up(&it.machine, it.time, it.effect, &it.mention).as_ref() != Ok(&it.named)
+            self.look_up(&it.machine, it.time, self.id(it.effect), &it.mention).as_ref()
+                != Ok(&it.named)
         });
         let repeating =
             (0..self.effects.len()).filter_map(|effect| self.of_repeating_field(effect));
         for it in changed.chain(repeating) {
-            let reason =
-                format!("`{}` fits several records of the group. {UNIQUE_ID}", quoted(&it.mention));
-            doubts.push((it.effect, it.machine.clone(), reason));
+            let why = self
+                .explain_shared_id(it.effect, &it.mention)
+                .unwrap_or_else(|| format!("fits several records of the group. {UNIQUE_ID}"));
+            doubts.push((
+                it.effect,
+                it.machine.clone(),
+                format!("`{}` {why}", quoted(&it.mention)),
+            ));
+        }
+        for effect in 0..self.effects.len() {
+            doubts.extend(self.rival_id(effect).map(|(machine, why)| (Some(effect), machine, why)));
         }
         let events = doubts.into_iter().filter_map(|(effect, machine, reason)| {
             Some((machine, self.doubt(effect, reason).pop()?))
         });
         events.collect()
+    }
+
+    /// Returns a doubt and its machine if the scenario names no id, and a second field of the effect may be the id.
+    fn rival_id(&self, effect: usize) -> Option<(NodeName, String)> {
+        if self.effects[effect].id.is_some() {
+            return None;
+        }
+        let all: Vec<_> = self.attributions.iter().filter(|it| it.effect == Some(effect)).collect();
+        let instances: Vec<_> =
+            all.iter().map(|it| Instance { mention: &it.mention, named: &it.named }).collect();
+        let (field, first) = rival(&self.catalog, &instances, |number, id| {
+            let Attribution { machine, time, mention, .. } = all[number];
+            self.look_up(machine, *time, Some(id), mention).ok()
+        })?;
+        let reason = format!(
+            "`{}` in the effect {} names another record if `{field}` is the record's id, and each value of `{field}` is \
+             the id of a received record. Add id = \"{field}\" to the effect, or name the field that has the id instead",
+            quoted(&all[first].mention),
+            self.effects[effect].plan.visible
+        );
+        Some((all[first].machine.clone(), reason))
     }
 
     /// Returns the first instance of an effect if a field that is no id explains all instances as well: an effect that
@@ -329,14 +370,18 @@ impl Tracker {
         found
     }
 
+    /// Returns the scenario's name for the field with the id.
+    fn id(&self, effect: Option<usize>) -> Option<&str> {
+        self.effects[effect?].id.as_deref()
+    }
+
     fn look_up(
         &self,
         machine: &NodeName,
         time: usize,
-        effect: Option<usize>,
+        id: Option<&str>,
         mention: &Mention,
     ) -> Result<Named, Doubt> {
-        let id = effect.and_then(|effect| self.effects[effect].id.as_deref());
         let is_received = |work| self.receipts.had(machine, work, time);
         Lookup { catalog: &self.catalog, id, is_received: &is_received }.named(mention)
     }
@@ -355,20 +400,19 @@ impl Tracker {
         }
         let placed = self.receipts.at_places(by, mention)?;
         let time = self.receipts.time();
-        let named = self.look_up(&by.machine, time, effect, mention);
+        let named = self.look_up(&by.machine, time, self.id(effect), mention);
         if !placed.is_empty() {
             // The place may be another record's: `order-3, committed orders-0@4`.
-            let mut others = named.iter().flat_map(Named::keys);
+            let mut others = named.iter().flatten().map(|it| &it.work);
             let agrees = others.all(|work| placed.iter().any(|(placed, _)| placed == work));
             return if agrees { Ok((placed, None)) } else { Err(Doubt::Ambiguous) };
         }
         let named = named?;
         let mut of = Vec::new();
-        for (work, times) in &named {
+        for Naming { work, times, is_repeated } in &named {
             let deliveries = self.receipts.next_of(by, *work, effect);
-            // An id may be repeated for another reason than a second effect, as in the items of one order.
-            if *times > self.receipts.times(by, *work) && !mention.is_list {
-                return Err(Doubt::Ambiguous);
+            if *times > self.receipts.times(by, *work) && !is_repeated {
+                return Err(Doubt::Recurring);
             }
             of.extend(
                 deliveries.into_iter().cycle().take(*times).map(|delivery| (*work, delivery)),
@@ -400,13 +444,16 @@ impl Tracker {
                 let reason = format!(
                     "`{}` in the effect {visible} {}",
                     quoted(&mention),
-                    self.explain(doubt, &mention)
+                    self.explain(doubt, Some(effect), &mention)
                 );
                 return self.doubt(Some(effect), reason);
             }
         };
         self.attributions.extend(attribution);
         let mut events = self.compare_prose(effect, &mention, &named);
+        if let [(work, _)] = named[..] {
+            events.extend(self.compare_parts(by, effect, work, mention));
+        }
         for (work, of) in named {
             self.receipts.show(by, work, &of, effect);
             let Delivery { partition, offset, record } = of.clone();
@@ -449,6 +496,71 @@ impl Tracker {
         self.doubt(Some(effect), reason)
     }
 
+    /// Doubts a line in which `{*}` hides that it may be no success. `events` are those of the line.
+    fn compare_skipped(
+        &mut self,
+        by: &Process,
+        effect: usize,
+        line: &str,
+        skipped: &[Skipped],
+        events: &[ProgramEvent],
+    ) -> Vec<ProgramEvent> {
+        let works = events.iter().filter_map(|event| match event {
+            ProgramEvent::Observed { of, .. } => self.receipts.work_of(by, of),
+            _ => None,
+        });
+        if skipped.is_empty() || works.clone().next().is_none() {
+            return Vec::new();
+        }
+        let data: BTreeSet<String> =
+            works.flat_map(|work| self.catalog.words_of(work)).map(|word| word.text).collect();
+        let wording: Vec<_> =
+            skipped.iter().map(|it| Wording::new(it, |word| data.contains(word))).collect();
+        let line: String = line.chars().take(QUOTED).collect();
+        let Effect { plan, wording: first, .. } = &mut self.effects[effect];
+        let (usual, first) = first.get_or_insert_with(|| (wording.clone(), line.clone()));
+        let lines = if wording.iter().any(Wording::negates) {
+            format!("`{line}`")
+        } else if usual.iter().zip(&wording).any(|(one, other)| one.differs(other)) {
+            format!("`{first}` or `{line}`")
+        } else {
+            return Vec::new();
+        };
+        let reason = format!(
+            "{lines} may not mean that the work is done, but {{*}} in the effect {} matches these words too. Write the \
+             words of a success into the pattern, such as its log level",
+            plan.visible
+        );
+        self.doubt(Some(effect), reason)
+    }
+
+    /// Doubts a second effect for one delivery of a record, if it may be another part of the work and no repetition.
+    fn compare_parts(
+        &mut self,
+        by: &Process,
+        effect: usize,
+        work: Work,
+        mention: Mention,
+    ) -> Vec<ProgramEvent> {
+        let times = self.receipts.times(by, work);
+        let Effect { plan, latest, .. } = &mut self.effects[effect];
+        let earlier = latest.insert(work, (by.machine.clone(), times, mention.clone()));
+        let Some((_, _, earlier)) = earlier.filter(|(machine, then, earlier)| {
+            (machine, *then) == (&by.machine, times)
+                && self.catalog.are_different_parts(work, &earlier.words(), &mention.words())
+        }) else {
+            return Vec::new();
+        };
+        let reason = format!(
+            "`{}` and `{}` in the effect {} are for one delivery of one record, and may be parts of its work or a \
+             repetition. {ONE_EFFECT}",
+            quoted(&earlier),
+            quoted(&mention),
+            plan.visible
+        );
+        self.doubt(Some(effect), reason)
+    }
+
     /// Counts an effect. Returns true if it is an alternative, or if the record now has all required effects once more.
     fn completes(&mut self, work: Work, effect: usize) -> bool {
         let counts = self.counts.entry(work).or_insert_with(|| vec![0; self.effects.len()]);
@@ -473,11 +585,33 @@ impl Tracker {
         events
     }
 
-    fn explain(&self, doubt: Doubt, mention: &Mention) -> String {
+    fn explain_shared_id(&self, effect: Option<usize>, mention: &Mention) -> Option<String> {
+        let id = self.catalog.shared_id(mention, self.id(effect))?;
+        Some(format!(
+            "cannot be traced by its id, because several records have the id {id}. Give each record a unique id, or put \
+             the record's place (orders-0@17) into the effect. If the program skips a duplicate, let it print the place \
+             in a line that is an effect with alternative = true"
+        ))
+    }
+
+    fn explain(&self, doubt: Doubt, effect: Option<usize>, mention: &Mention) -> String {
+        if let Some(why) =
+            self.explain_shared_id(effect, mention).filter(|_| doubt == Doubt::NoRecord)
+        {
+            return why;
+        }
         match doubt {
+            Doubt::Recurring => format!(
+                "has the id of one record several times, for parts of its work or as a repetition. {ONE_EFFECT}; for a \
+                 list of ids write {{records}}"
+            ),
             Doubt::NoRecord if self.catalog.has_shared_code(mention) => {
                 format!("fits several records. {UNIQUE_ID}")
             }
+            Doubt::NoRecord if self.id(effect).is_some() => format!(
+                "has no id of a record that the program received from its `topics` in the field that `id` names. \
+                 {UNIQUE_ID}, or correct `id`"
+            ),
             Doubt::NoRecord => format!(
                 "has no id of a record that the program received from its `topics`. {UNIQUE_ID}, or name the id's field \
                  with the key `id`"
@@ -529,6 +663,8 @@ impl Effect {
             id,
             has_matched: false,
             prose: None,
+            wording: None,
+            latest: HashMap::default(),
             near_miss: None,
         })
     }

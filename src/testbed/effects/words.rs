@@ -37,6 +37,10 @@ pub(crate) struct Word {
     /// True for the first word of a field or of a list's element.
     pub is_first: bool,
     pub is_in_list: bool,
+    /// True for a key of a map or a member of a set, whose order means nothing.
+    pub is_unordered: bool,
+    /// Identifies the element that it is part of, in the outermost list around it.
+    pub element: Option<usize>,
     /// The last plain word before it in its field: `order` in `order 7 8`.
     pub after: Option<String>,
     /// True if no other word stands between `after` and this one.
@@ -219,6 +223,8 @@ fn word_length(text: &str) -> usize {
 struct Scope {
     path: Vec<String>,
     is_list: bool,
+    is_object: bool,
+    element: Option<usize>,
 }
 
 /// Returns true if the word just read is the name of a field, and then skips to its value.
@@ -229,8 +235,8 @@ fn takes_separator<'t>(tokens: &mut Peekable<impl Iterator<Item = Token<'t>>>, w
 }
 
 fn read(text: &str, path: Vec<String>) -> Vec<Word> {
-    let mut scope = Scope { path, is_list: false };
-    let mut outer = Vec::new();
+    let mut scope = Scope { path, is_list: false, is_object: false, element: None };
+    let mut outer: Vec<Scope> = Vec::new();
     let mut run = Run::default();
     let mut all = Vec::new();
     let mut tokens = tokens(text).into_iter().peekable();
@@ -247,10 +253,16 @@ fn read(text: &str, path: Vec<String>) -> Vec<Word> {
             Token::Sign(',') => {
                 run.has_word &= run.field.is_some();
                 run.plain = None;
+                if scope.is_list && outer.last().is_some_and(|it| it.element.is_none()) {
+                    scope.element = Some(all.len());
+                }
             }
             Token::Sign(sign) => {
                 if matches!(sign, '[' | '{') && outer.len() < DEEPEST {
-                    let inner = Scope { path: run.path(&scope), is_list: sign == '[' };
+                    let is_list = sign == '[';
+                    let element = scope.element.or(is_list.then_some(all.len()));
+                    let inner =
+                        Scope { path: run.path(&scope), is_list, is_object: !is_list, element };
                     outer.push(std::mem::replace(&mut scope, inner));
                 } else if matches!(sign, ']' | '}')
                     && let Some(enclosing) = outer.pop()
@@ -289,6 +301,8 @@ impl Run {
             path: self.path(scope),
             is_first: !self.has_word,
             is_in_list: scope.is_list && self.field.is_none(),
+            is_unordered: scope.is_object && self.field.is_none(),
+            element: scope.element,
             after: self.after.clone(),
             is_adjacent,
         };

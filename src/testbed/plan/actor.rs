@@ -290,10 +290,18 @@ pub struct GroupPlan {
     /// JSON, the words of other text, and the strings and integers that binary values show without a schema. An id with
     /// letters and digits, like order-3 or a UUID, counts anywhere. A number or a plain word could be anything, so it
     /// counts only if it stands alone or under the id's name ({"id": 3}, order_id=3, "ids": [3, 4]); if the records have a
-    /// field named `id` or after their topic, no other number counts. Several ids side by side are a batch.
+    /// field named `id` or after their topic, no other number counts. Several ids side by side are a batch. Its
+    /// records are done in that order, and an element that is twice in a list counts twice.
+    ///
+    /// A second effect of one kind for a record is a repetition, even with another timestamp, counter or UUID. If two
+    /// effects for one delivery differ in a plain word or in a code from the record, they may be parts of the work, such
+    /// as line items, and the verdicts are unknown. Parts that differ only in numbers look like a repetition. For such a
+    /// program, choose an effect that it has once for each record.
     ///
     /// If an effect names no record, or can be read in two ways, the verdicts about the group's work are unknown. Then put
-    /// {uuid} into the value and into the effect, or name the field with the key `id`.
+    /// {uuid} into the value and into the effect, or name the field with the key `id`. That key is needed if a second field
+    /// always has the id of a received record too, as in {"id": 7, "source": 8}. The verdicts are also unknown if {*}
+    /// matches words that may mean a failure, as in "ERROR not charged 4" beside "INFO charged 3".
     #[serde(default, skip_serializing_if = "Effects::is_empty")]
     pub effect: Effects,
     /// The topics that the group subscribes to.
