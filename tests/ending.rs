@@ -13,6 +13,11 @@ use crate::clients::environment::{or_skip, python};
 
 /// Runs `patient.py` in a mode. Returns `None` if its client library cannot be installed.
 fn run(mode: &str, pause: u32, changes: &[&str]) -> Option<Trial> {
+    run_with("", mode, pause, changes)
+}
+
+/// The same with further tables in the scenario.
+fn run_with(tables: &str, mode: &str, pause: u32, changes: &[&str]) -> Option<Trial> {
     let python = or_skip("confluent-kafka", python())?;
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/programs");
     let file = folder.join("patient.scenario.toml");
@@ -22,7 +27,7 @@ fn run(mode: &str, pause: u32, changes: &[&str]) -> Option<Trial> {
         format!("groups.billing.env.PAUSE='{pause}'"),
     ];
     overrides.extend(changes.iter().map(|change| (*change).to_owned()));
-    let bytes = fs::read(&file).unwrap();
+    let bytes = (fs::read_to_string(&file).unwrap() + tables).into_bytes();
     let scenario = Scenario::load_bytes("patient", &file.to_string_lossy(), &bytes, &overrides);
     Some(run_trial(&scenario.unwrap_or_else(|problems| panic!("\n{problems}")).plan, None, 1))
 }
@@ -49,6 +54,8 @@ fn a_trial_waits_for_work_in_hand_and_no_longer() {
         ("prompt", 0, 3, 20),
         ("late", 100, 3, 320),
         ("twice", 40, 4, 60),
+        ("timer", 70, 4, 90),
+        ("housekeeping", 70, 3, 20),
         ("telemetry", 45, 3, 70),
     ];
     for (mode, pause, expected, latest) in table {
@@ -84,6 +91,31 @@ fn only_a_program_that_could_still_act_is_cut_off() {
 }
 
 #[test]
+fn a_producer_is_cut_off_in_a_pause_but_not_while_it_idles() {
+    let Some(python) = or_skip("confluent-kafka", python()) else { return };
+    for (mode, is_cut_off) in [("sleeps", true), ("waits", true), ("idles", false)] {
+        let program = format!("['{}', 'pausing.py', '{mode}']", python.display());
+        let till = format!("[producers.till]\ntopic = 'orders'\nprogram = {program}\n");
+        let Some(trial) = run_with(&till, "prompt", 0, &["run.idle-timeout=15s"]) else { return };
+        let endings = endings(&trial);
+        assert_eq!(
+            endings.iter().any(|it| it.contains("sleeps")),
+            is_cut_off,
+            "{mode}: {endings:?}"
+        );
+    }
+}
+
+#[test]
+fn a_retry_topic_that_is_not_assigned_yet_leaves_the_effects_uncertain() {
+    let Some(trial) = run("forwards", 0, &["run.idle-timeout=15s"]) else { return };
+    assert!(trial.history.events.iter().any(|event| {
+        matches!(event.kind.program(), Some(ProgramEvent::Uncertain { reason, .. })
+            if reason.contains("`retries`") && reason.contains("run.idle-timeout"))
+    }));
+}
+
+#[test]
 fn a_set_up_error_ends_the_trial_with_its_remedy() {
     // The mode, a part of the message, and the latest end in seconds.
     let table = [
@@ -92,7 +124,8 @@ fn a_set_up_error_ends_the_trial_with_its_remedy() {
         ("wrong-producer", "`names = [\"localhost:9092\"]`", 70),
         ("tls", "TLS handshake", 5),
         ("sasl", "SASL handshake", 5),
-        ("missing-topic", "`[topics.order]`", 35),
+        ("missing-topic", "`[topics.\"orders.v1\"]`", 35),
+        ("unknown-host", "`[services.\"db.internal\"]`", 15),
         ("wrong-group", "[groups.payments], not [groups.billing]", 35),
         ("dies", "exit code 1: DATABASE_URL is not set", 5),
         ("wrong-topic", "never assigned a partition of `orders`", 70),

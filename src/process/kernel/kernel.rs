@@ -125,6 +125,8 @@ pub(crate) struct Thread {
     pub busy: u64,
     /// When it made its last call, on this machine's clock.
     pub called_at: u64,
+    /// When it was created, on the same clock.
+    pub started_at: u64,
     /// Why it waits so far, while its call is answered again.
     pub earlier: Option<Wait>,
     /// The list of its last `poll`, which is not read again while it waits.
@@ -298,6 +300,7 @@ impl Kernel {
             clears: 0,
             busy: 0,
             called_at: 0,
+            started_at: 0,
             earlier: None,
             polled: Vec::new(),
         };

@@ -147,6 +147,7 @@ impl Kernel {
             clears,
             busy: 0,
             called_at: 0,
+            started_at: self.clock.now,
             earlier: None,
             polled: Vec::new(),
         });

@@ -81,6 +81,8 @@ pub struct Writer {
 /// A thread that waits with a timeout, and not for a descriptor.
 #[derive(Clone, Copy, Debug)]
 pub struct Timer {
+    /// How long it has existed.
+    pub thread_age: Duration,
     /// How long it has waited.
     pub elapsed: Duration,
     /// The time until its timeout.

@@ -127,6 +127,7 @@ impl Thread {
         let is_sleep = matches!(wait.on, On::Time) || selects_nothing;
         let deadline = wait.deadline.filter(|_| is_sleep || matches!(wait.on, On::Futex(_)))?;
         Some(Timer {
+            thread_age: Duration::from_nanos(now.saturating_sub(self.started_at)),
             elapsed: Duration::from_nanos(now.saturating_sub(self.called_at)),
             remaining: Duration::from_nanos(deadline.saturating_sub(now)),
             is_sleep,

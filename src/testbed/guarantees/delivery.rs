@@ -34,7 +34,8 @@ pub(crate) fn exactly_once<'a>(
 ///
 /// *Examines* and *excludes* as [`required::records`] says. A record that Kafka lost before the group did it is a violation.
 /// A real program shows its processing only by its effects, so an aborted or lost output is no processing either. If the
-/// trial stopped waiting for the group, records that it could still have done are unknown.
+/// trial stopped waiting for the group, records that it could still have done are unknown. So are the records that a real
+/// producer could still have sent.
 ///
 /// *Does not check* that the work was right, nor that it was committed.
 pub(crate) fn at_least_once<'a>(
@@ -81,6 +82,7 @@ fn all_done<'a>(
         missing.extend(effect.map(|effect| Unprocessed { record, measure, effect }));
     }
     let (open, gone) = missing.into_iter().partition(|it| it.record.survival == Survival::InLog);
+    let check = check.or_unknown(model.cut_off_input(group).map(Unknown::CutOff));
     check.with::<Unprocessed<'_>>(gone).with_unfinished(model, group, open)
 }
 

@@ -6,12 +6,13 @@ use retrial_plan::Exemption;
 use retrial_types::SortedSet;
 
 use crate::anomalies::{AbortedUnasked, NeverSent, NotStarted, SendFailed};
-use crate::check::Check;
+use crate::check::{Check, Unknown};
 
 /// `writes-accepted`: every send is acknowledged, and every transaction that the program asks to commit is committed.
 ///
 /// *Examines* every send. It is a violation if the client gave it up, if the program ended while its client still had it, or
-/// if its transaction was aborted unasked and it was not sent again. So is a last `initTransactions()` that failed.
+/// if its transaction was aborted unasked and it was not sent again. So is a last `initTransactions()` that failed. The
+/// verdict is unknown if the trial stopped waiting for a real producer.
 ///
 /// *Excludes* `aborted-by-program` and `append-unconfirmed`.
 ///
@@ -22,7 +23,8 @@ pub(crate) fn writes_accepted<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a
     let senders = model.history.setup.producers.keys();
     let all = senders.chain(model.producer_events.keys().copied()).map(|name| &**name);
     let own: SortedSet<&str> = all.filter(|it| machine_of(it) == of).chain([of]).collect();
-    own.into_iter().fold(Check::default(), |check, producer| add_producer(model, producer, check))
+    let check = Check::default().or_unknown(model.cut_off_program(of).map(Unknown::CutOff));
+    own.into_iter().fold(check, |check, producer| add_producer(model, producer, check))
 }
 
 fn add_producer<'a>(model: &'a Model<'a>, producer: &'a str, mut check: Check<'a>) -> Check<'a> {

@@ -103,7 +103,10 @@ pub struct RunPlan {
     /// How long the trial waits for a real program that has work pending while nothing makes progress. Printing and polling
     /// are not progress. If the program could still act then, because it sleeps, waits for a response, or holds records that
     /// it has not committed, its unfinished work is unknown. The default is 6 minutes, a little more than the longest
-    /// timeouts of Kafka's clients, and 1 minute in real time.
+    /// timeouts of Kafka's clients, and 1 minute in real time. If a producer is cut off, so is the work of the groups that
+    /// read its topics. When all work is done, the trial still waits once, within this timeout, for the timers that a consumer
+    /// set while it worked: a sleep, a timer with a thread of its own, and any other timed wait of up to 30 seconds. It does
+    /// not see the timers of an event loop (asyncio, Node.js, Go); set `end` to a later time to wait for those.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idle_timeout: Option<Span>,
     /// True if the trial runs in real time. Its programs are then ordinary processes, or containers, and the run cannot be

@@ -125,6 +125,21 @@ const EFFECTS: &str = "
     = holds billing effects-in-key-order";
 
 const UNKNOWN: &str = "
+    # the trial stops waiting for a producer
+    shop-is-a-program
+    shop acks 0
+    billing/1 joins 1 orders-0
+    b1 admits m-1 billing/1
+    billing/1 polls 0
+    billing/1 processes 0
+    shop is-cut-off it sleeps
+    log 0
+    = unknown billing processed-at-least-once
+    = unknown shop writes-accepted
+    * shop is-cut-off it sleeps =>
+    = holds billing processed-at-least-once
+    = holds shop writes-accepted
+
     # the trial stops waiting
     is-a-program
     shop acks 0..1

@@ -3,6 +3,7 @@
 use retrial_history::{Event, EventId, EventKind, FaultKind, MachineEvent, TrialEvent};
 use retrial_types::TopicPartition;
 
+use crate::clients::machine_of;
 use crate::model::Model;
 
 /// The reason why the history lacks the state at the end.
@@ -39,6 +40,23 @@ impl<'a> Model<'a> {
             matches!(event.kind.trial(), Some(TrialEvent::CutOff { client, .. })
                 if **client == *of || self.group_of(client) == Some(of))
         })
+    }
+
+    /// Returns the cut-off of a real producer, which may have had more to send than the history shows.
+    pub fn cut_off_program(&self, producer: &str) -> Option<&'a Event> {
+        let machine = machine_of(producer);
+        self.cut_off(machine)
+            .filter(|_| self.is_program(machine) && self.group_of(machine).is_none())
+    }
+
+    /// Returns the cut-off of a real producer that writes to a topic of the group.
+    pub fn cut_off_input(&self, group: &str) -> Option<&'a Event> {
+        self.cut_offs.first()?;
+        let planned = self.history.setup.producers.iter().map(|(name, it)| (name, &it.topic));
+        let acked = self.acked.iter().map(|it| (&it.record.producer, &it.partition.topic.0));
+        let topics = self.topics_of(group);
+        let mut writers = planned.chain(acked).filter(|(_, topic)| topics.contains(topic));
+        writers.find_map(|(producer, _)| self.cut_off_program(producer))
     }
 
     /// Returns why the history lacks the logs and offsets at the end; `None` if it has them.

@@ -72,6 +72,11 @@ pub(crate) fn keys(schema: &Value, examples: &Examples) -> Vec<Explanation> {
     walk.found
 }
 
+/// Returns the default that a description states. The schema lacks a default that depends on other keys.
+fn stated_default(meaning: &str) -> Option<&str> {
+    meaning.split_once("The default is ")?.1.split([',', '.']).next()
+}
+
 /// A table of the file.
 struct Place {
     /// `[groups.NAME]`
@@ -111,7 +116,7 @@ impl<'s> Walk<'s> {
             Some(Value::Object(_)) => None,
             Some(default) => Some(written(default)),
             None if is_required => Some("none, it must be given".to_owned()),
-            None => may_be_null.then(|| "none".to_owned()),
+            None => may_be_null.then(|| stated_default(&meaning).unwrap_or("none").to_owned()),
         };
         let mut details = vec![("type", self.kind(whole))];
         details.extend(default.map(|default| ("default", default)));

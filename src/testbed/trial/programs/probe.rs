@@ -16,6 +16,9 @@ const TLS_HANDSHAKE: [u8; 2] = [0x16, 0x03];
 /// A longer timeout stands for "forever".
 const LONGEST_TIMER: Duration = Duration::from_secs(23 * 3600);
 
+/// The time that a new thread takes to reach its first wait.
+const THREAD_START: Duration = Duration::from_millis(50);
+
 /// The most unreachable targets that are kept for one machine.
 const MOST_TARGETS: usize = 32;
 
@@ -55,6 +58,8 @@ pub struct TimedWait {
     pub due: Instant,
     /// True if it waits only for the time to pass.
     pub is_sleep: bool,
+    /// True if the thread has waited since its start, as that of a one-shot timer does.
+    pub has_own_thread: bool,
 }
 
 struct Connection {
@@ -192,6 +197,7 @@ impl Observer for Probing {
                 began: Instant::default() + now.since(Instant::default() + timer.elapsed),
                 due: now + timer.remaining,
                 is_sleep: timer.is_sleep,
+                has_own_thread: timer.thread_age <= timer.elapsed + THREAD_START,
             }));
         });
     }

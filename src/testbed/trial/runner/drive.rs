@@ -306,6 +306,9 @@ impl Drive {
             Rest::Quiet | Rest::Still(_) | Rest::End => {}
         }
         self.progress.idle_events(&self.machines).into_iter().for_each(|it| self.record(it));
+        for (node, event) in self.progress.unseen_retries(&self.machines) {
+            self.machines.record(&node, None, event);
+        }
         Ok(())
     }
 

@@ -118,6 +118,9 @@ impl Progress {
         });
         let mut clients = SortedMap::new();
         for (name, what) in self.pending_clients(&account, machines).chain(unsettled) {
+            if self.has_sent_all(&account, name, machines) {
+                continue;
+            }
             let members = self.plan.groups.get(name).map(|group| group.members.clone());
             for client in members.unwrap_or_else(|| vec![name.to_owned()]) {
                 if !is_stuck || account.work.programs.contains_key(client.as_str()) {
@@ -287,6 +290,11 @@ impl Watcher for Progress {
     fn note(&self, event: &Event) {
         let mut account = self.account.lock();
         account.take(event);
+        if !event.kind.polled().is_empty()
+            && let Some(program) = account.work.programs.get_mut(&event.node)
+        {
+            program.awaited_topics.get_or_insert_with(|| self.written.unknown_topics(&event.node));
+        }
         if let Some(TrialEvent::Step { step, .. }) = event.kind.trial()
             && !is_harmless(&self.plan.steps[*step].action)
         {

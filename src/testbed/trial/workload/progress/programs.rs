@@ -7,9 +7,9 @@
 use std::time::Duration;
 
 use retrial_env::Instant;
-use retrial_history::{NodeName, TrialEvent};
+use retrial_history::{NodeName, ProgramEvent, TrialEvent, Uncertainty};
 use retrial_model::machine_of;
-use retrial_plan::Span;
+use retrial_plan::{End, Span};
 use retrial_types::TopicPartition;
 
 use super::work::{Process, Program};
@@ -27,6 +27,13 @@ const LINGER_IN_DOUBT: Duration = Duration::from_secs(60);
 
 /// The time within which a thread that wakes up shows what it does.
 const REACTION: Duration = Duration::from_secs(1);
+
+/// The longest timed wait of a shared thread that a member without pending work is watched for. Longer ones are mostly
+/// housekeeping, such as the keep-alive of a thread pool.
+const LONGEST_SHARED_TIMER: Duration = Duration::from_secs(30);
+
+/// The time within which a consumer finds a new topic: the default of `metadata.max.age.ms`, and a rebalance.
+const FINDS_TOPIC_WITHIN: Duration = Duration::from_secs(330);
 
 impl Progress {
     /// True if the plan has real programs, and nothing has made progress for `run.idle-timeout`.
@@ -89,7 +96,7 @@ impl Progress {
             return false;
         }
         let members = account.work.programs.iter().filter(|(node, _)| machines.is_up(node));
-        let ends = members.filter_map(|(node, it)| self.lingers_until(&account, node, it));
+        let ends = members.filter_map(|(node, it)| self.lingers_until(&account, node, it, now));
         // A timer disappears when it fires, before its thread has acted.
         account.lingers_until = ends.fold(account.lingers_until, Instant::max);
         now < account.lingers_until
@@ -100,6 +107,7 @@ impl Progress {
         account: &Account,
         node: &NodeName,
         program: &Program,
+        now: Instant,
     ) -> Option<Instant> {
         let process = &program.process;
         let active = process.last_active.max(process.started);
@@ -109,13 +117,66 @@ impl Progress {
         // A program that flushes periodically gets two more periods.
         let usual = active + least.max(2 * program.longest_silence);
         let retry = process.last_error.map(|failed| failed + LINGER_IN_DOUBT);
-        let last_timer = self.probes.with(node, |probe| {
-            let timers = probe.timers.iter().filter(|timer| process.may_act_on(timer));
-            let timers = timers.filter(|timer| timer.began <= active + REACTION);
-            let dues = timers.map(|timer| timer.due + REACTION);
-            dues.filter(|due| *due < active + self.plan.idle_timeout()).max()
+        // A periodic timer counts once: its next wait begins too late.
+        let has_timer = self.probes.with(node, |probe| {
+            probe.timers.iter().any(|timer| {
+                (process.may_act_on(timer) || process.has_set_at_work(timer))
+                    && timer.began <= active + REACTION
+                    && timer.due + REACTION < active + self.plan.idle_timeout()
+            })
         });
-        [Some(usual), retry, last_timer].into_iter().flatten().max()
+        [Some(usual), retry, has_timer.then(|| now + REACTION)].into_iter().flatten().max()
+    }
+
+    /// True for a running real producer whose sends have all ended, if it only idles or the plan ends its load here.
+    pub(super) fn has_sent_all(&self, account: &Account, name: &str, machines: &Machines) -> bool {
+        let is_planned = matches!(self.plan.run.end, End::At(_)) && !self.plan.run.heal;
+        account.work.programs.get_key_value(name).is_some_and(|(node, program)| {
+            program.group.is_none()
+                && machines.is_up(node)
+                && program.process.sends.is_empty()
+                && (is_planned || self.could_still_act(account, node, program, machines).is_none())
+        })
+    }
+
+    /// Returns an event for each idle member that may have forwarded its unfinished records to a retry topic which it has
+    /// not found yet. A copy is recognised only once the group reads that topic.
+    pub(crate) fn unseen_retries(&self, machines: &Machines) -> Vec<(NodeName, ProgramEvent)> {
+        let account = self.account.lock();
+        let is_idle = self.is_idle(&account, machines.world.now());
+        let live = account.work.programs.iter().filter(|(node, _)| is_idle && machines.is_up(node));
+        let events = live.filter_map(|(node, program)| {
+            let what = self.unassigned_retry_topic(&account, program)?;
+            let reason =
+                format!("the trial stopped waiting for {node}: {what}. Raise `{IDLE_TIMEOUT_KEY}`");
+            let event =
+                ProgramEvent::Uncertain { about: Uncertainty::Effects, reason: reason.into() };
+            Some((node.clone(), event))
+        });
+        events.collect()
+    }
+
+    /// Returns in words a new topic with records that a member with unfinished work subscribes to, and may yet be assigned.
+    fn unassigned_retry_topic(&self, account: &Account, program: &Program) -> Option<String> {
+        let group = account.work.groups.get(program.group.as_ref()?)?;
+        if group.undone.is_empty()
+            || !program.has_sent
+            || self.plan.idle_timeout() >= FINDS_TOPIC_WITHIN
+        {
+            return None;
+        }
+        let topic = program.awaited_topics.iter().flatten().find(|topic| {
+            account.partitions(topic, &self.plan).iter().any(|partition| {
+                let mut clients = account.timelines.consumers.iter();
+                account.end(partition).0 > 0
+                    && !clients.any(|(client, it)| {
+                        account.work.programs.get(machine_of(client)).is_some_and(|other| {
+                            other.group == program.group && it.positions.contains_key(partition)
+                        })
+                    })
+            })
+        })?;
+        Some(format!("it has not been assigned the new topic `{topic}` yet"))
     }
 
     /// Returns the events that say what was pending when the idle timeout passed, and which programs it cuts off.
@@ -172,7 +233,12 @@ impl Progress {
         let process = &program.process;
         let waits = self.probes.with(node, |probe| {
             // A long poll is open all the time, but each one only briefly.
-            let mut requests = probe.open_requests();
+            // Brokers do not respond to a producer with acks=0.
+            let is_through =
+                program.group.is_none() && program.has_sent && process.sends.is_empty();
+            let mut requests = probe
+                .open_requests()
+                .filter(|(to, _)| !is_through || self.plan.services.contains_key(&to.host));
             if let Some((to, since)) = requests.find(|(_, since)| now >= *since + timeout / 2) {
                 return Some(format!(
                     "it has waited for a response from {} since {since}",
@@ -180,9 +246,10 @@ impl Progress {
                 ));
             }
             // Shorter timers have fired without any progress.
-            let mut timers = probe.timers.iter().filter(|timer| process.may_act_on(timer));
-            let timer =
-                timers.find(|timer| timer.due > now && timer.due - timer.began >= timeout)?;
+            let timer = probe.timers.iter().filter(|timer| timer.due > now).find(|timer| {
+                (process.may_act_on(timer) && timer.due - timer.began >= timeout)
+                    || (program.group.is_none() && process.pauses_after_send(timer))
+            })?;
             Some(format!("one of its threads sleeps until {}", timer.due))
         });
         if waits.is_some() {
@@ -214,6 +281,19 @@ impl Process {
     /// before the process received the records that it holds.
     fn may_act_on(&self, timer: &TimedWait) -> bool {
         timer.is_sleep || self.hand.values().any(|received| *received <= timer.began)
+    }
+
+    /// True if the timer began after the first record, and is short or has a thread of its own.
+    fn has_set_at_work(&self, timer: &TimedWait) -> bool {
+        self.first_received.is_some_and(|first| first <= timer.began)
+            && (timer.has_own_thread || timer.due - timer.began <= LONGEST_SHARED_TIMER + REACTION)
+    }
+
+    /// True if the timer began with the last send. The JVM's `Thread.sleep` is a timed wait like any other.
+    fn pauses_after_send(&self, timer: &TimedWait) -> bool {
+        self.last_sent.is_some_and(|sent| {
+            sent <= timer.began + REACTION && timer.began <= sent.max(self.last_active) + REACTION
+        })
     }
 }
 

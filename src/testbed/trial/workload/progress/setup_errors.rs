@@ -23,6 +23,20 @@ const ABANDONED_CONNECTIONS: usize = 6;
 /// The start of a process. It includes restarts while something that the program needs is not there yet.
 const STARTS_WITHIN: Duration = Duration::from_secs(30);
 
+/// The time within which a program dies of a failed lookup that it does not retry.
+const DIES_WITHIN: Duration = Duration::from_secs(1);
+
+/// The words in which glibc, musl and the runtimes of Python, Java, Node.js and Go report an unknown host.
+const LOOKUP_ERRORS: [&str; 7] = [
+    "Name or service not known",
+    "Name does not resolve",
+    "failure in name resolution",
+    "gaierror",
+    "UnknownHostException",
+    "ENOTFOUND",
+    "no such host",
+];
+
 /// A real program, as the checks for set-up errors see it.
 struct Suspect<'a> {
     progress: &'a Progress,
@@ -47,6 +61,7 @@ impl Progress {
             let suspect = Suspect { progress: self, account, machines, node, program, is_final };
             let what = self.probes.with(node, |probe| suspect.of_connections(probe));
             let what = what.or_else(|| suspect.missing_topic()).or_else(|| suspect.wrong_group());
+            let what = what.or_else(|| self.probes.with(node, |probe| suspect.unknown_host(probe)));
             let what = what.or_else(|| suspect.of_start()).or_else(|| suspect.of_subscription())?;
             Some((node.clone(), what))
         })
@@ -174,8 +189,9 @@ impl Suspect<'_> {
                 )
         })?;
         Some(format!(
-            "it uses the topic `{topic}`, which does not exist. Add `[topics.{topic}]` to the scenario, or correct the name \
-             in the program"
+            "it uses the topic `{topic}`, which does not exist. Add `[topics.{}]` to the scenario, or correct the name \
+             in the program",
+            toml_key(&topic)
         ))
     }
 
@@ -184,7 +200,9 @@ impl Suspect<'_> {
             self.program.group.as_deref().filter(|_| self.is_final || self.has_had_time())?;
         let own = self.progress.written.used_instead_of(named)?;
         Some(format!(
-            "its group.id is {own}, so the scenario has to say [groups.{own}], not [groups.{named}]"
+            "its group.id is {own}, so the scenario has to say [groups.{}], not [groups.{}]",
+            toml_key(&own),
+            toml_key(named)
         ))
     }
 
@@ -193,7 +211,8 @@ impl Suspect<'_> {
         let topic = self.unread_topic()?;
         Some(format!(
             "its group was never assigned a partition of `{topic}`. Subscribe to that topic in the program, or correct \
-             `topics` in `[groups.{group}]`"
+             `topics` in `[groups.{}]`",
+            toml_key(group)
         ))
     }
 
@@ -227,6 +246,32 @@ impl Suspect<'_> {
         nodes.all(|node| self.machines.status(node) != Some(Status::Waiting))
     }
 
+    /// Returns the unknown host of which a program has died at work, unless a fault came first or the plan expects it.
+    fn unknown_host(&self, probe: &Probe) -> Option<String> {
+        let program = self.program;
+        let (failed, message) = program.process.failure.as_ref().filter(|_| program.has_worked)?;
+        if self.account.first_fault.is_some_and(|at| at <= *failed) || expects_failure(self.plan())
+        {
+            return None;
+        }
+        // A program may also survive a failed lookup, and die of something else.
+        let is_reported = LOOKUP_ERRORS.iter().any(|error| message.contains(error));
+        let is_shown =
+            program.output.iter().any(|line| LOOKUP_ERRORS.iter().any(|it| line.contains(it)));
+        let names = probe.unreachable.iter().filter(|it| it.port.is_none());
+        let suspects = names.filter(|it| {
+            let is_sudden = it.since <= *failed && *failed <= it.since + DIES_WITHIN;
+            let is_first = program.group.is_some() && !program.has_completed();
+            is_reported || (is_sudden && (is_shown || is_first))
+        });
+        let host = &suspects.max_by_key(|it| (message.contains(&it.host), it.since))?.host;
+        Some(format!(
+            "it failed after it looked up the host `{host}`, which does not exist in the trial: {message}. Add \
+             `[services.{}]` to the scenario, or give the program another address through `env`",
+            toml_key(host)
+        ))
+    }
+
     /// Returns the failure of a program that dies at its start, unless a fault may be the reason or the plan expects it.
     fn of_start(&self) -> Option<String> {
         let process = &self.program.process;
@@ -251,6 +296,12 @@ impl Suspect<'_> {
             })
         })
     }
+}
+
+/// Returns a name as a key of a scenario file: in quotes, unless it is a bare key.
+fn toml_key(name: &str) -> String {
+    let is_bare = name.chars().all(|it| it.is_ascii_alphanumeric() || "-_".contains(it));
+    if is_bare { name.to_owned() } else { format!("{name:?}") }
 }
 
 fn handshake(protocol: &str) -> String {

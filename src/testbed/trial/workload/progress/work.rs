@@ -55,6 +55,8 @@ pub(super) struct Program {
     pub has_worked: bool,
     pub has_sent: bool,
     pub first_failure: Option<Instant>,
+    /// The missing topics that it asked for before its first record. It evidently subscribes to them.
+    pub awaited_topics: Option<Vec<String>>,
     /// The longest time for which it held a record and completed none.
     pub longest_silence: Duration,
     /// Its last lines, from both output streams.
@@ -75,6 +77,8 @@ pub(super) struct Process {
     /// Its sends without an outcome, by producer and number.
     pub sends: BTreeSet<(Arc<str>, u64)>,
     pub in_transaction: bool,
+    pub first_received: Option<Instant>,
+    pub last_sent: Option<Instant>,
     /// When it last received or completed a record, or a send of it ended.
     pub last_active: Instant,
     /// When a call or a send last failed. The program may retry it.
@@ -160,6 +164,11 @@ impl GroupWork {
 }
 
 impl Program {
+    /// True if it has completed a record.
+    pub(super) fn has_completed(&self) -> bool {
+        !self.completed.is_empty()
+    }
+
     /// Notes a new process. Returns false if it only continues a crash loop.
     fn start(&mut self, now: Instant) -> bool {
         let process = Process { started: now, ..Process::default() };
@@ -197,6 +206,7 @@ impl Program {
             (ProgramEvent::Sent { record, .. }, _) => {
                 self.has_worked = true;
                 self.has_sent = true;
+                process.last_sent = Some(now);
                 process.sends.insert((record.producer.clone(), record.number));
             }
             (ProgramEvent::SendEnded { record, outcome, .. }, group) => {
@@ -252,6 +262,7 @@ impl Program {
                 continue;
             }
             self.process.last_active = now;
+            self.process.first_received.get_or_insert(now);
             let furthest = self.received.entry(partition.clone()).or_default();
             is_new |= next > *furthest;
             *furthest = next.max(*furthest);
