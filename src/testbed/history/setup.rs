@@ -24,8 +24,6 @@ pub struct Setup {
     pub skips_verification: bool,
     /// How long a leader keeps what it knows of an idle producer.
     pub producer_id_expiration: Duration,
-    /// True if a client is a real program.
-    pub has_programs: bool,
     /// The producers that are real programs.
     pub programs: Vec<Arc<str>>,
     /// Names of the historical behaviours that were switched on.
@@ -34,16 +32,6 @@ pub struct Setup {
     pub voters: Vec<Arc<str>>,
     /// `min.insync.replicas` of topics that the plan does not name.
     pub min_insync_replicas: u32,
-}
-
-/// The switches that break no invariant. They choose among protocols that Kafka still has, or may get.
-const PROTOCOLS: [&str; 2] = ["first-sequence-on-empty-state", "transaction-version"];
-
-impl Setup {
-    /// True if a behaviour is switched on that may break what holds in every other trial.
-    pub fn has_past_bugs(&self) -> bool {
-        self.behaviours.iter().any(|behaviour| !PROTOCOLS.contains(&&**behaviour))
-    }
 }
 
 /// A topic of the plan, with the settings that decide which records must stay.

@@ -125,7 +125,6 @@ fn setup(text: &str) -> Setup {
         voters: vec!["b1".into(), "b2".into(), "b3".into()],
         min_insync_replicas: 1,
         producer_id_expiration: Duration::from_secs(60),
-        has_programs: says(text, "is-a-program") || says(text, "hides-its-work"),
         apache_kafka: says(text, "on-apache-kafka"),
         behaviours: text
             .lines()

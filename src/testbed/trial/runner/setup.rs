@@ -38,7 +38,6 @@ pub(super) fn setup(plan: &Plan) -> Setup {
         longest_session: longest_session(plan),
         skips_verification: !broker.transactions.partition_verification,
         producer_id_expiration: broker.producer_id_expiration,
-        has_programs: plan.has_programs(),
         programs: programs.map(|(name, _)| name.as_str().into()).collect(),
         behaviours: plan.behaviour.changed().map(|(switch, _)| switch.key.into()).collect(),
         voters: plan.cluster.controllers.names().map(Into::into).collect(),
