@@ -199,6 +199,16 @@ fn promises(plan: &Plan) -> Vec<Expectation> {
         Expectation::Guarantee { guarantee, of, .. } => stands(plan, *guarantee, of, &remade),
         Expectation::Fact { .. } => true,
     });
+    for promise in &mut promises {
+        // Another producer may supersede every record of this one, so the claim is made of the whole topic.
+        if let Expectation::Guarantee { guarantee: Guarantee::AckedRecordsSurvive, of, .. } =
+            promise
+            && let Some((name, topic)) = plan.topics.get_key_value(&plan.producers[&*of].topic)
+            && topic.config.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
+        {
+            of.clone_from(name);
+        }
+    }
     for (name, topic) in &plan.topics {
         let writers: Vec<_> = writers(plan, name).collect();
         let grows = plan.steps.iter().any(
