@@ -13,7 +13,7 @@ page.on("pageerror", (error) => console.log("error:", error.message));
 const text = async (selector) => (await page.locator(selector).first().innerText()).replace(/\s+/g, " ");
 const state = page.locator("output").first();
 const says = (what) => state.filter({ hasText: what }).waitFor();
-const result = () => page.frameLocator("iframe").locator(".verdicts > li").first().innerText();
+const result = () => page.frameLocator("iframe").locator(".verdicts > li", { hasText: "log-end" }).first().innerText();
 const change = async (from, to) => {
   const area = page.locator("textarea");
   await area.fill((await area.inputValue()).replace(from, to));
