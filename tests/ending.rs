@@ -73,8 +73,9 @@ fn a_trial_waits_for_work_in_hand_and_no_longer() {
 #[test]
 fn only_a_program_that_could_still_act_is_cut_off() {
     let idle = ["run.idle-timeout=30s"];
-    let table: [(&str, &[&str], &[&str]); 6] = [
+    let table: [(&str, &[&str], &[&str]); 7] = [
         ("drops", &idle, &["idle"]),
+        ("drops-and-holds", &idle, &["idle"]),
         ("holds", &idle, &["idle", "run.idle-timeout: it holds orders-0@2"]),
         ("late", &idle, &["idle", "run.idle-timeout: one of its threads sleeps"]),
         ("calls", &idle, &["idle", "run.idle-timeout: it has waited for a response from payments"]),

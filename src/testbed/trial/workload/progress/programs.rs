@@ -264,14 +264,16 @@ impl Progress {
             return None;
         }
         let group = account.work.groups.get(name)?;
-        let (partition, offset, _) = process.hand.keys().find(|place| {
-            let (partition, offset, _) = place;
+        let undone = || process.hand.keys().filter(|place| group.is_undone(place));
+        // A program that has committed past an unfinished record drops records: it is not holding the others for later.
+        let drops = undone().any(|(partition, offset, _)| {
             // A retry topic may be read by another group of the process, which then commits it.
             let readers = process.received.keys().filter(|(_, read)| read == partition);
             let reader = readers.min().and_then(|(client, _)| client.split_once('+'));
             let committer = reader.map_or(&**name, |(_, own)| own);
-            group.is_undone(place) && account.committed(committer, partition) <= *offset
-        })?;
+            account.committed(committer, partition) > *offset
+        });
+        let (partition, offset, _) = undone().next().filter(|_| !drops)?;
         Some(format!("it holds {partition}@{offset}, which it has neither finished nor committed"))
     }
 }
