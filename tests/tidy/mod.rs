@@ -1,16 +1,14 @@
-//! Rules of the project that the compiler does not check: the determinism fence, module docs, sizes, import
-//! circles.
+//! Architectural rules that the compiler cannot check: the determinism fence, import cycles, unused exports and the
+//! layout of the request handlers.
 //!
-//! Each rule is a function from a source file to its violations, and a test shows that it finds one.
+//! Each rule is a function from source files to violations, and has a test that shows it detecting one.
 
 mod circles;
-mod counts;
 mod exports;
 mod fence;
 mod handlers;
-mod language;
 mod linted;
-mod shape;
+mod paths;
 mod source;
 
 use source::Source;
