@@ -55,6 +55,7 @@ fn sweep_all(campaign: &Campaign, past: &str, change: fn(&mut Plan), causes: &Mu
 }
 
 #[test]
+#[ignore = "long campaign"]
 fn violations_are_explained() {
     let causes = Mutex::new(Causes::new());
     sweep_all(&DELIVERY, "nothing", |_| {}, &causes);

@@ -44,10 +44,8 @@ fn each_decision_has_a_name_of_its_own() {
 }
 
 #[test]
+#[ignore = "long campaign"]
 fn every_named_decision_and_every_api_is_reached() {
-    if crate::seeds::are_chosen() {
-        return;
-    }
     let reached: BTreeSet<&String> =
         SWEEPS.iter().flat_map(|(_, summary)| summary.reached.keys()).collect();
     let mut missed = named();

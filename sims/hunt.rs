@@ -1,20 +1,23 @@
 //! Runs a campaign as `retrial hunt` does, and fails with the smallest plan of a find, or if the campaign was vacuous.
 
-use std::{io::Write, ops::ControlFlow};
+use std::{io::Write, ops::ControlFlow, ops::RangeInclusive};
 
 use retrial::testbed::scenario::to_toml;
 use retrial_campaign::{Campaign, campaigns};
 use retrial_hunt::{FoundAnomaly, Ground, Hunt, Shard, Summary, shrink};
 
-use crate::seeds::seeds;
-
 /// The share of judgements of one guarantee that may be unknown. In some drawn plans a producer or a group has nothing to do.
 const UNKNOWN_SHARE: f64 = 0.02;
 
-fn hunt_of(campaign: &str, count: u64) -> Hunt {
+/// Looks up a campaign by name.
+pub fn campaign(name: &str) -> &'static Campaign {
+    campaigns().into_iter().find(|campaign| campaign.name == name).unwrap()
+}
+
+fn hunt_of(campaign: &str, seeds: RangeInclusive<u64>) -> Hunt {
     Hunt {
         grounds: vec![Ground::named(campaign, &[]).unwrap()],
-        seeds: seeds(0..=count - 1),
+        seeds,
         shard: Shard { index: 0, count: 1 },
         variations: 1,
     }
@@ -24,10 +27,10 @@ fn threads() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
-/// Runs so many seeds of the campaign, or those that the environment names.
-pub fn sweep(campaign: &str, count: u64) -> Summary {
+/// Runs a campaign on `seeds`, using all cores.
+pub fn sweep(campaign: &str, seeds: RangeInclusive<u64>) -> Summary {
     let mut summary = Summary::default();
-    let ended = hunt_of(campaign, count).run(0, threads(), |of_seed| {
+    let ended = hunt_of(campaign, seeds).run(0, threads(), |of_seed| {
         summary.merge(of_seed);
         ControlFlow::Continue(())
     });
@@ -35,16 +38,12 @@ pub fn sweep(campaign: &str, count: u64) -> Summary {
     summary
 }
 
-/// Panics if the sweep found something, or did not reach what it must. A sweep of fewer seeds than `count` searches for one
-/// failure, and need not reach anything.
-pub fn judge(name: &str, summary: &Summary, count: u64) {
-    let campaign = campaigns().into_iter().find(|campaign| campaign.name == name).unwrap();
+/// Panics with the shrunk plan of the first anomaly that the sweep found, if any.
+pub fn assert_no_anomaly(name: &str, summary: &Summary) {
     if let Some(first) = summary.found.iter().min_by_key(|found| found.seeds[0]) {
-        let smallest = smallest_plan(&hunt_of(name, count), first);
-        panic!("{}", tell(campaign, summary, first, &smallest));
-    }
-    if summary.seeds >= count {
-        assert_not_vacuous(campaign, summary);
+        let seed = first.seeds[0];
+        let smallest = smallest_plan(&hunt_of(name, seed..=seed), first);
+        panic!("{}", tell(campaign(name), summary, first, &smallest));
     }
 }
 
@@ -80,7 +79,7 @@ fn tell(campaign: &Campaign, summary: &Summary, first: &FoundAnomaly, smallest: 
 }
 
 /// Checks that the campaign reached all required states, and judged every guarantee that it claims.
-fn assert_not_vacuous(campaign: &Campaign, summary: &Summary) {
+pub fn assert_not_vacuous(campaign: &Campaign, summary: &Summary) {
     let states = campaign.must_reach.iter().map(ToString::to_string);
     let missed: Vec<_> = states.filter(|state| !summary.reached.contains_key(state)).collect();
     assert!(missed.is_empty(), "vacuous: {} trials never reached {missed:?}", summary.trials);
@@ -117,7 +116,7 @@ mod tests {
 
     #[test]
     fn a_find_is_told_with_its_smallest_plan_and_a_line_to_paste() {
-        let hunt = Hunt { seeds: 0..=9, ..hunt_of("acks1-failover", 1) };
+        let hunt = hunt_of("acks1-failover", 0..=9);
         let mut summary = Summary::default();
         let ended = hunt.run(0, 1, |of_seed| {
             summary.merge(of_seed);

@@ -15,11 +15,6 @@ pub fn seeds(default: RangeInclusive<u64>) -> RangeInclusive<u64> {
     parse(&range).unwrap_or_else(|| panic!("RETRIAL_SEEDS is a range like 0..=999, not `{range}`"))
 }
 
-/// True if the environment names the seeds.
-pub fn are_chosen() -> bool {
-    ["RETRIAL_SEED", "RETRIAL_SEEDS"].iter().any(|name| std::env::var(name).is_ok())
-}
-
 fn parse(range: &str) -> Option<RangeInclusive<u64>> {
     let (first, last) = range.trim().split_once("..")?;
     let first = first.trim().parse().ok()?;

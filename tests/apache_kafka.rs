@@ -9,7 +9,7 @@ use retrial::testbed::{
     trial::{Release, run_trial},
 };
 
-use crate::clients::environment::or_skip;
+use crate::clients::environment::require;
 
 const RELEASE: &str = "4.4.0";
 
@@ -27,6 +27,11 @@ const LESSONS: [&str; 5] = [
     "31-a-queue",
 ];
 
+fn install() {
+    let release = Release::prepare(RELEASE, &|what| eprintln!("{what}"));
+    require("Java 17 with Maven, to download Apache Kafka", release);
+}
+
 fn run(lesson: &str) -> Trial {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/lessons");
     let file = folder.join(format!("{lesson}.scenario.toml"));
@@ -37,11 +42,9 @@ fn run(lesson: &str) -> Trial {
 }
 
 #[test]
+#[ignore = "needs Apache Kafka (Java and Maven)"]
 fn apache_kafka_shows_what_the_lessons_say() {
-    let release = Release::prepare(RELEASE, &|what| eprintln!("{what}"));
-    if or_skip("Apache Kafka", release.map(|release| release.formatted())).is_none() {
-        return;
-    }
+    install();
     for lesson in LESSONS {
         let trial = run(lesson);
         let mut tally = Tally::new(trial.plan.clone(), None);
@@ -51,11 +54,9 @@ fn apache_kafka_shows_what_the_lessons_say() {
 }
 
 #[test]
+#[ignore = "needs Apache Kafka (Java and Maven)"]
 fn apache_kafka_repeats_itself() {
-    let release = Release::prepare(RELEASE, &|what| eprintln!("{what}"));
-    if or_skip("Apache Kafka", release.map(|release| release.formatted())).is_none() {
-        return;
-    }
+    install();
     assert_eq!(difference(&run(LESSONS[0]), &run(LESSONS[0])), None);
 }
 
@@ -96,11 +97,9 @@ node = "billing"
 "#;
 
 #[test]
+#[ignore = "needs Apache Kafka (Java and Maven)"]
 fn steps_fire_at_the_events_that_apache_kafka_shows() {
-    let release = Release::prepare(RELEASE, &|what| eprintln!("{what}"));
-    if or_skip("Apache Kafka", release.map(|release| release.formatted())).is_none() {
-        return;
-    }
+    install();
     let steps = EVENTS.map(|event| format!("[[step]]\nwhen = '{event}'\ndo = 'note'\n"));
     let scenario =
         Scenario::load("events", "events", &(WITH_THESE_EVENTS.to_owned() + &steps.concat()), &[]);

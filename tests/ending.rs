@@ -9,16 +9,16 @@ use retrial::testbed::{
     trial::run_trial,
 };
 
-use crate::clients::environment::{or_skip, python};
+use crate::clients::environment::python;
 
-/// Runs `patient.py` in a mode. Returns `None` if its client library cannot be installed.
-fn run(mode: &str, pause: u32, changes: &[&str]) -> Option<Trial> {
+/// Runs `patient.py` in a mode.
+fn run(mode: &str, pause: u32, changes: &[&str]) -> Trial {
     run_with("", mode, pause, changes)
 }
 
 /// The same with further tables in the scenario.
-fn run_with(tables: &str, mode: &str, pause: u32, changes: &[&str]) -> Option<Trial> {
-    let python = or_skip("confluent-kafka", python())?;
+fn run_with(tables: &str, mode: &str, pause: u32, changes: &[&str]) -> Trial {
+    let python = python();
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/programs");
     let file = folder.join("patient.scenario.toml");
     let mut overrides = vec![
@@ -29,7 +29,7 @@ fn run_with(tables: &str, mode: &str, pause: u32, changes: &[&str]) -> Option<Tr
     overrides.extend(changes.iter().map(|change| (*change).to_owned()));
     let bytes = (fs::read_to_string(&file).unwrap() + tables).into_bytes();
     let scenario = Scenario::load_bytes("patient", &file.to_string_lossy(), &bytes, &overrides);
-    Some(run_trial(&scenario.unwrap_or_else(|problems| panic!("\n{problems}")).plan, None, 1))
+    run_trial(&scenario.unwrap_or_else(|problems| panic!("\n{problems}")).plan, None, 1)
 }
 
 fn charges(trial: &Trial) -> usize {
@@ -48,6 +48,7 @@ fn endings(trial: &Trial) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_trial_waits_for_work_in_hand_and_no_longer() {
     // The mode, its pause, the number of charges, and the latest end in seconds.
     let table = [
@@ -59,7 +60,7 @@ fn a_trial_waits_for_work_in_hand_and_no_longer() {
         ("telemetry", 45, 3, 70),
     ];
     for (mode, pause, expected, latest) in table {
-        let Some(trial) = run(mode, pause, &[]) else { return };
+        let trial = run(mode, pause, &[]);
         assert_eq!((&trial.end, charges(&trial)), (&TrialEnd::Finished, expected), "{mode}");
         assert_eq!(endings(&trial), [""; 0], "{mode}");
         assert!(
@@ -71,6 +72,7 @@ fn a_trial_waits_for_work_in_hand_and_no_longer() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn only_a_program_that_could_still_act_is_cut_off() {
     let idle = ["run.idle-timeout=30s"];
     let table: [(&str, &[&str], &[&str]); 7] = [
@@ -83,7 +85,7 @@ fn only_a_program_that_could_still_act_is_cut_off() {
         ("late", &["run.end=20s", "run.heal=false"], &["run.end: billing has received orders-0@2"]),
     ];
     for (mode, changes, expected) in table {
-        let Some(trial) = run(mode, 1000, changes) else { return };
+        let trial = run(mode, 1000, changes);
         let endings = endings(&trial);
         assert_eq!(endings.len(), expected.len(), "{mode}: {endings:?}");
         let mut pairs = endings.iter().zip(expected);
@@ -92,12 +94,13 @@ fn only_a_program_that_could_still_act_is_cut_off() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_producer_is_cut_off_in_a_pause_but_not_while_it_idles() {
-    let Some(python) = or_skip("confluent-kafka", python()) else { return };
+    let python = python();
     for (mode, is_cut_off) in [("sleeps", true), ("waits", true), ("idles", false)] {
         let program = format!("['{}', 'pausing.py', '{mode}']", python.display());
         let till = format!("[producers.till]\ntopic = 'orders'\nprogram = {program}\n");
-        let Some(trial) = run_with(&till, "prompt", 0, &["run.idle-timeout=15s"]) else { return };
+        let trial = run_with(&till, "prompt", 0, &["run.idle-timeout=15s"]);
         let endings = endings(&trial);
         assert_eq!(
             endings.iter().any(|it| it.contains("sleeps")),
@@ -108,8 +111,9 @@ fn a_producer_is_cut_off_in_a_pause_but_not_while_it_idles() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_retry_topic_that_is_not_assigned_yet_leaves_the_effects_uncertain() {
-    let Some(trial) = run("forwards", 0, &["run.idle-timeout=15s"]) else { return };
+    let trial = run("forwards", 0, &["run.idle-timeout=15s"]);
     assert!(trial.history.events.iter().any(|event| {
         matches!(event.kind.program(), Some(ProgramEvent::Uncertain { reason, .. })
             if reason.contains("`retries`") && reason.contains("run.idle-timeout"))
@@ -117,6 +121,7 @@ fn a_retry_topic_that_is_not_assigned_yet_leaves_the_effects_uncertain() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_set_up_error_ends_the_trial_with_its_remedy() {
     // The mode, a part of the message, and the latest end in seconds.
     let table = [
@@ -132,7 +137,7 @@ fn a_set_up_error_ends_the_trial_with_its_remedy() {
         ("wrong-topic", "never assigned a partition of `orders`", 70),
     ];
     for (mode, message, latest) in table {
-        let Some(trial) = run(mode, 0, &["run.idle-timeout=1m"]) else { return };
+        let trial = run(mode, 0, &["run.idle-timeout=1m"]);
         let TrialEnd::SetupFailed { client, what, output } = &trial.end else {
             panic!("{mode}: {:?}", trial.end)
         };
@@ -149,6 +154,7 @@ fn a_set_up_error_ends_the_trial_with_its_remedy() {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn every_report_of_a_set_up_error_has_the_last_output_and_exit_code_2() {
     let file =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/programs/charge.scenario.toml");

@@ -6,7 +6,7 @@ use std::{
     process::Command,
 };
 
-use crate::clients::environment::{needed, or_skip, prepared, run};
+use crate::clients::environment::{prepared, require, run, which};
 
 /// Each example is a folder, and a command that prepares it.
 struct Example {
@@ -48,6 +48,12 @@ fn search_path(directory: &Path) -> String {
     format!("{}:{}", directory.join("venv/bin").display(), env::var("PATH").unwrap_or_default())
 }
 
+/// Returns the directory that has `bin/node` and `include/node`.
+fn node_prefix() -> Option<PathBuf> {
+    let prefix = which("node")?.canonicalize().ok()?.ancestors().nth(2)?.to_owned();
+    prefix.join("include/node").is_dir().then_some(prefix)
+}
+
 fn copy(home: &Path, files: &[&Path], directory: &Path) -> io::Result<()> {
     for file in files {
         let copy = directory.join(file.strip_prefix(home).expect("it is in the folder"));
@@ -74,10 +80,8 @@ fn prepare(home: &Path, example: &Example) -> Result<PathBuf, String> {
             .args(["-c", &example.command])
             .current_dir(directory)
             .env("PATH", search_path(directory))
-            // The rules of this house are not those of a reader's program.
-            .env_remove("RETRIAL_LINT")
             // Node's headers are installed with it, and npm would fetch others.
-            .env("npm_config_nodedir", "/usr"))
+            .envs(node_prefix().map(|prefix| ("npm_config_nodedir", prefix))))
     })?;
     copy(&home, &scenarios, &directory).map_err(|error| error.to_string())?;
     Ok(directory)
@@ -115,11 +119,13 @@ fn run_seeds(directory: &Path, seeds: &str) -> Result<(), String> {
 
 /// This is also the test of `thread-switches`: one variant shows that the race needs them.
 #[test]
+#[ignore = "needs Java and Maven"]
 fn a_commit_of_the_java_producer_overtakes_its_last_record() {
     run_found("commit-overtakes", "1..=2");
 }
 
 #[test]
+#[ignore = "needs Java and Maven"]
 fn the_java_producer_uses_a_sequence_number_twice() {
     run_found("sequence-reused", "1..=1");
 }
@@ -127,20 +133,20 @@ fn the_java_producer_uses_a_sequence_number_twice() {
 fn run_found(folder: &str, seeds: &str) {
     let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/found");
     let found = Example { folder: folder.into(), command: "mvn -q package".into() };
-    let Some(directory) = or_skip(&found.folder, prepare(&home, &found)) else { return };
+    let directory = require("Java 17 with Maven", prepare(&home, &found));
     run_scenarios(&directory, seeds).unwrap_or_else(|told| panic!("\n{told}"));
 }
 
 #[test]
+#[ignore = "needs Python, Java, Maven, Node.js, Go and librdkafka"]
 fn each_example_shows_its_bug_and_its_cure() {
     let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples");
     let mut failed = String::new();
     for example in examples(&home) {
-        let directory = match needed(&example.folder, prepare(&home, &example)) {
-            Ok(Some(directory)) => directory,
-            Ok(None) => continue,
-            Err(missing) => {
-                failed.push_str(&format!("{missing}\n"));
+        let directory = match prepare(&home, &example) {
+            Ok(directory) => directory,
+            Err(why) => {
+                failed.push_str(&format!("{} cannot be built: {why}\n", example.folder));
                 continue;
             }
         };

@@ -18,7 +18,7 @@ use retrial::testbed::{
     trial::run_trial,
 };
 
-use crate::clients::environment::{self, or_skip};
+use crate::clients::environment::{self, require};
 
 fn file() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/programs/charge.scenario.toml")
@@ -54,6 +54,7 @@ fn told(trial: &Trial) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_program_lives_in_virtual_time_and_repeats_itself() {
     let trial = run(&[], 1);
     let told = told(&trial);
@@ -69,6 +70,7 @@ fn a_program_lives_in_virtual_time_and_repeats_itself() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_service_that_fails_has_done_no_work() {
     let trial = run(&["services.payments.fails=1.0"], 1);
     let told = told(&trial);
@@ -78,11 +80,13 @@ fn a_service_that_fails_has_done_no_work() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_service_that_rejects_a_call_has_done_no_work() {
     assert_eq!(told(&run(&["services.payments.status=409"], 1))[0], "POST /charges, failed");
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_lost_answer_is_told_after_the_work() {
     let trial = run(&["services.payments.loses-answers=1.0"], 1);
     let told = told(&trial);
@@ -92,6 +96,7 @@ fn a_lost_answer_is_told_after_the_work() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_program_does_the_same_in_real_time() {
     let trial = run(
         &["run.real-time=true", "producers.shop.program=[\"python3\", \"charge.py\", \"0.1\"]"],
@@ -103,6 +108,7 @@ fn a_program_does_the_same_in_real_time() {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 #[allow(clippy::disallowed_methods, reason = "the clock that ordinary processes read")]
 fn the_world_has_the_date_of_this_computer_in_real_time() {
     let began = UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
@@ -117,6 +123,7 @@ fn the_world_has_the_date_of_this_computer_in_real_time() {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn a_program_first_starts_when_the_cluster_is_there() {
     let trial = run(&["producers.shop.program=['true']", "cluster.brokers=3"], 1);
     let before = trial.history.events.iter().take_while(|event| &*event.node != "shop");
@@ -126,6 +133,7 @@ fn a_program_first_starts_when_the_cluster_is_there() {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn a_program_that_cannot_start_is_restarted_ever_more_slowly() {
     let restart = "producers.shop.app.restart-after=1s";
     let waits = "[[step]]\nwhen = 'error'\ndo = 'note'\n";
@@ -137,6 +145,7 @@ fn a_program_that_cannot_start_is_restarted_ever_more_slowly() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_program_that_never_starts_is_a_set_up_error_unless_a_fault_explains_it() {
     let missing = "producers.shop.program=['no-such-command']";
     for changes in [&[missing][..], &[missing, "producers.shop.app.restart-after=1s"]] {
@@ -152,11 +161,9 @@ fn a_program_that_never_starts_is_a_set_up_error_unless_a_fault_explains_it() {
 }
 
 #[test]
+#[ignore = "needs Java"]
 fn a_jvm_can_write_temporary_files_and_their_path_is_not_recorded() {
-    let jdk = environment::run(Command::new("javac").arg("-version")).map(|_| PathBuf::new());
-    if or_skip("a JDK", jdk).is_none() {
-        return;
-    }
+    require("a JDK", environment::run(Command::new("javac").arg("-version")));
     let script = "cd tmp && java -XX:TieredStopAtLevel=1 ../Temporary.java";
     let trial = run(&[&format!("producers.shop.program=['sh', '-c', '{script}']")], 1);
     assert_eq!(told(&trial), ["created"]);
@@ -180,6 +187,7 @@ fn slow_server() -> u16 {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_real_server_is_reached_only_if_the_file_names_it() {
     let port = slow_server();
     let program = format!(
@@ -194,6 +202,7 @@ fn a_real_server_is_reached_only_if_the_file_names_it() {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn endless_output_ends_a_program_in_both_kinds_of_time() {
     for time in ["run.real-time=false", "run.real-time=true"] {
         let trial = run(&[time, "producers.shop.program=['yes']"], 1);
@@ -222,6 +231,7 @@ fn wait_until(what: &str, is_so: impl Fn() -> bool) {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn no_process_of_a_program_outlives_a_killed_run() {
     for (number, time) in ["run.real-time=false", "run.real-time=true"].into_iter().enumerate() {
         // The child waits in a call that is not held, so nothing tells it of the end.
@@ -243,6 +253,7 @@ fn no_process_of_a_program_outlives_a_killed_run() {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn a_container_needs_real_time() {
     let trial = run(&["producers.shop.program=['docker', 'run', 'shop']"], 1);
     assert_eq!(told(&trial), ["a container runs only in real time: add --real-time"]);
@@ -256,8 +267,9 @@ fn empty_image() -> Result<PathBuf, String> {
 }
 
 #[test]
-fn a_container_is_paused_and_killed_itself() {
-    let Some(image) = or_skip("docker", empty_image()) else { return };
+#[ignore = "needs Docker"]
+fn pauses_and_crashes_reach_a_docker_container() {
+    let image = require("a Docker engine (or leave it out with `--skip docker`)", empty_image());
     let script = "while :; do date +%s; echo $SHOP; sleep 0.1; done";
     let program = format!(
         "producers.shop.program=['docker', 'run', '-v/usr:/usr:ro', '-v/lib:/lib:ro', '-v/lib64:/lib64:ro', '{}', 'sh', '-c', '{script}']",

@@ -2,7 +2,7 @@
 
 use std::{path::Path, process::Command};
 
-use crate::clients::environment::{or_skip, run};
+use crate::clients::environment::{require, run};
 
 /// Returns the command that runs the benchmark in a work folder.
 fn benchmark(work: &Path) -> Command {
@@ -13,10 +13,10 @@ fn benchmark(work: &Path) -> Command {
 }
 
 #[test]
+#[ignore = "needs Python, Node.js and Go"]
 fn verdicts_agree_with_the_ledgers_of_real_programs() {
     let work = Path::new(env!("CARGO_TARGET_TMPDIR")).join("truth");
-    let installed = run(benchmark(&work).arg("--install-only")).map(|()| work);
-    let Some(work) = or_skip("truth", installed) else { return };
+    require("Python, Node.js and Go", run(benchmark(&work).arg("--install-only")));
     let output = benchmark(&work)
         .args(["--no-install", "--sample", "--retrial", env!("CARGO_BIN_EXE_retrial")])
         .output()

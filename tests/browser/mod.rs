@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Command, Stdio};
 use std::{net::TcpStream, path::Path};
 
-use crate::clients::environment::{chromium, node_modules, or_skip};
+use crate::clients::environment::{chromium, node_modules};
 use crate::clients::program;
 use crate::clients::program::Process;
 
@@ -40,22 +40,22 @@ fn retrial() -> Command {
     command
 }
 
-/// Runs a program in JavaScript that opens `address` in the browser. Returns what it prints, or `None` without a
-/// browser.
-fn browse(script: &str, address: &Path) -> Option<String> {
+/// Runs a program in JavaScript that opens `address` in the browser. Returns what it prints.
+fn browse(script: &str, address: &Path) -> String {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/browser");
-    let chromium = or_skip("chromium", chromium())?;
-    let modules = or_skip("playwright", node_modules(&folder))?;
+    let chromium = chromium();
+    let modules = node_modules(&folder);
     let mut look = program::node(&modules, &folder.join(script));
     let said = program::run(look.arg(address).arg(chromium));
-    Some(said.unwrap_or_else(|why| panic!("{why}")))
+    said.unwrap_or_else(|why| panic!("{why}"))
 }
 
 #[test]
+#[ignore = "needs Chromium and Node.js"]
 fn a_page_is_read_with_keys_and_clicks_and_needs_no_network() {
     let page = tempfile::Builder::new().suffix(".html").tempfile().unwrap();
     program::run(retrial().args(["run", LESSON, "--html"]).arg(page.path())).unwrap();
-    let Some(said) = browse("look.mjs", page.path()) else { return };
+    let said = browse("look.mjs", page.path());
     insta::assert_snapshot!(said);
 }
 
@@ -69,6 +69,7 @@ fn play(file: &Path) -> (Process, String) {
 }
 
 #[test]
+#[ignore = "needs Chromium and Node.js"]
 fn a_scenario_is_changed_run_won_and_kept_in_the_browser() {
     let dir = tempfile::tempdir().unwrap();
     let [game, scenario] = ["game", "scenario"].map(|name| dir.path().join(name));
@@ -79,7 +80,7 @@ fn a_scenario_is_changed_run_won_and_kept_in_the_browser() {
     let (_one, scenario_page) = play(&scenario);
     let (_other, game_page) = play(&game);
     let addresses = format!("{scenario_page} {game_page}");
-    let Some(said) = browse("play.mjs", addresses.as_ref()) else { return };
+    let said = browse("play.mjs", addresses.as_ref());
     insta::assert_snapshot!(said);
     let kept = std::fs::read_to_string(&scenario).unwrap();
     assert_eq!(kept, text.replace("records = 10", "records = 7"));

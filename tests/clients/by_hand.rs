@@ -11,7 +11,7 @@ use std::{fs, sync::mpsc, time::Duration};
 use retrial::testbed::history::{MachineEvent, ProgramEvent};
 use retrial::testbed::{plan::Plan, scenario::Scenario, trial::run_trial};
 
-use super::environment::{self, or_skip};
+use super::environment::{self};
 use super::{broker::Broker, program};
 
 /// The time limit for the next line. A crashed member keeps its partitions until its session ends.
@@ -52,8 +52,9 @@ fn lessons() -> Vec<PathBuf> {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn every_lesson_is_explained_in_programs_that_python_reads() {
-    let Some(python) = or_skip("kafka-python", environment::python()) else { return };
+    let python = environment::python();
     let directory = tempfile::tempdir().unwrap();
     let mut files = Vec::new();
     for (number, lesson) in lessons().iter().enumerate() {
@@ -140,8 +141,9 @@ fn play(python: &Path, lesson: &Path, variant: Option<&str>, plan: &std::sync::A
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn lessons_played_by_hand_process_the_simulated_records() {
-    let Some(python) = or_skip("kafka-python", environment::python()) else { return };
+    let python = environment::python();
     let is_played = |path: &PathBuf| {
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
         PLAYED.iter().any(|number| name.starts_with(number))

@@ -2,7 +2,7 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
-use std::{fs, io::Write, process::Command};
+use std::{fmt::Display, fs, process::Command};
 
 /// The path of a tool, or the reason why it is not available.
 pub(crate) type ToolPath = Result<PathBuf, String>;
@@ -13,19 +13,19 @@ pub(super) fn sources() -> PathBuf {
 }
 
 /// Returns a Python with the packages of `requirements.txt`.
-pub(crate) fn python() -> ToolPath {
+pub(crate) fn python() -> PathBuf {
     let requirements = sources().join("requirements.txt");
     let venv = prepared("python", &[&requirements], |directory| {
         run(Command::new("python3").args(["-m", "venv"]).arg(directory))?;
         run(Command::new(directory.join("bin/python"))
             .args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "-r"])
             .arg(&requirements))
-    })?;
-    Ok(venv.join("bin/python"))
+    });
+    require("Python 3 with venv, and access to PyPI", venv).join("bin/python")
 }
 
 /// Returns the `node_modules` of the folder's `package-lock.json`.
-pub(crate) fn node_modules(folder: &Path) -> ToolPath {
+pub(crate) fn node_modules(folder: &Path) -> PathBuf {
     let [package, lock] = ["package.json", "package-lock.json"].map(|name| folder.join(name));
     let installed = prepared("node", &[&package, &lock], |directory| {
         fs::create_dir_all(directory).map_err(|error| error.to_string())?;
@@ -36,8 +36,8 @@ pub(crate) fn node_modules(folder: &Path) -> ToolPath {
         run(Command::new("npm")
             .args(["ci", "--no-audit", "--no-fund", "--loglevel=error"])
             .current_dir(directory))
-    })?;
-    Ok(installed.join("node_modules"))
+    });
+    require("Node.js with npm, and access to its registry", installed).join("node_modules")
 }
 
 /// The programs in Java.
@@ -54,57 +54,41 @@ const JAVA: [&str; 8] = [
 
 /// Returns a directory with the compiled programs, and with the jars of Kafka's own client, of Kafka Streams, and of the
 /// tools for transactions and groups.
-pub(super) fn java_client() -> ToolPath {
+pub(super) fn java_client() -> PathBuf {
     let project = sources().join("java/pom.xml");
     let programs = JAVA.map(|name| sources().join(name));
     let files: Vec<&Path> = [&project].into_iter().chain(&programs).map(PathBuf::as_path).collect();
-    prepared("java", &files, |directory| {
+    let compiled = prepared("java", &files, |directory| {
         let to = format!("-DoutputDirectory={}", directory.display());
         run(Command::new("mvn")
             .args(["--quiet", "--batch-mode", "dependency:copy-dependencies", &to, "--file"])
             .arg(&project))?;
         let jars = directory.join("*");
         run(Command::new("javac").arg("-cp").arg(jars).arg("-d").arg(directory).args(&programs))
-    })
+    });
+    require("Java 17 with Maven, and access to Maven Central", compiled)
 }
 
 /// Returns the installed kcat, Debian's or another one.
-pub(super) fn kcat() -> ToolPath {
-    run(Command::new("kcat").arg("-V"))?;
-    Ok("kcat".into())
+pub(super) fn kcat() -> PathBuf {
+    require("kcat", run(Command::new("kcat").arg("-V")));
+    "kcat".into()
 }
 
 /// Returns the installed Chromium.
-pub(crate) fn chromium() -> ToolPath {
-    let output = Command::new("sh").args(["-c", "command -v chromium"]).output();
-    let path = output.map_err(|error| error.to_string())?.stdout;
-    let path = String::from_utf8_lossy(&path).trim().to_owned();
-    if path.is_empty() { Err("no chromium in PATH".to_owned()) } else { Ok(path.into()) }
+pub(crate) fn chromium() -> PathBuf {
+    require("Chromium", which("chromium").ok_or("no `chromium` in PATH"))
 }
 
-/// Returns the tool's path. If it is not installed, prints one line that test runners do not capture, and returns
-/// `None`. `RETRIAL_WITHOUT=kcat,chromium` permits that these are missing, which no language's package registry has.
-pub(crate) fn or_skip(judge: &str, found: ToolPath) -> Option<PathBuf> {
-    needed(judge, found).unwrap_or_else(|missing| panic!("{missing}"))
+/// Looks up a program in `PATH`.
+pub(crate) fn which(program: &str) -> Option<PathBuf> {
+    let path = std::env::var_os("PATH")?;
+    std::env::split_paths(&path).map(|directory| directory.join(program)).find(|it| it.is_file())
 }
 
-/// Does the same, and returns the panic's message as an error.
-pub(crate) fn needed(judge: &str, found: ToolPath) -> Result<Option<PathBuf>, String> {
-    let why = match found {
-        Ok(path) => return Ok(Some(path)),
-        Err(why) => why,
-    };
-    let required = std::env::var("RETRIAL_CLIENTS").is_ok_and(|value| value == "required");
-    let spared = std::env::var("RETRIAL_WITHOUT")
-        .is_ok_and(|without| without.split(',').any(|one| one == judge));
-    if required && !spared {
-        return Err(format!("{judge} is needed, but not here: {why}"));
-    }
-    // The last line is the most useful, because package managers print the cause last.
-    let why = why.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("for no known reason");
-    let line = format!("{judge} has judged NOTHING (RETRIAL_CLIENTS=required insists): {why}\n");
-    std::io::stderr().write_all(line.as_bytes()).expect("standard error takes a line");
-    Ok(None)
+/// Unwraps a prerequisite of a test. A test that cannot run must fail rather than pass without checking anything.
+pub(crate) fn require<T>(what: &str, found: Result<T, impl Display>) -> T {
+    found.unwrap_or_else(|why| panic!("this test needs {what}: {why}"))
 }
 
 /// Returns a directory that `prepare` fills once for these files, and again when they change. Only one process at a

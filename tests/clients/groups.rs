@@ -1,6 +1,6 @@
 //! Groups with members of both protocols (KIP-848): Java's client beside librdkafka, and Kafka's tools.
 
-use super::environment::{self, or_skip, sources};
+use super::environment::{self, sources};
 use super::{broker::Broker, program};
 
 /// Starts a broker with short sessions, so that it soon notices a member that was killed.
@@ -16,9 +16,10 @@ fn broker() -> Broker {
 }
 
 #[test]
+#[ignore = "needs Python, Java and Maven"]
 fn a_group_rolls_to_the_new_protocol_and_back_and_misses_nothing() {
-    let Some(python) = or_skip("librdkafka", environment::python()) else { return };
-    let Some(java) = or_skip("the Java client", environment::java_client()) else { return };
+    let python = environment::python();
+    let java = environment::java_client();
     let broker = broker();
     let member = program::java(&java, "Member");
     let mut rolling = program::python(&python, &sources().join("groups/rolling.py"));
@@ -27,8 +28,9 @@ fn a_group_rolls_to_the_new_protocol_and_back_and_misses_nothing() {
 }
 
 #[test]
+#[ignore = "needs Java and Maven"]
 fn the_tools_for_groups_print_what_they_do_with_kafka() {
-    let Some(java) = or_skip("the Java client", environment::java_client()) else { return };
+    let java = environment::java_client();
     let broker = broker();
     insta::assert_snapshot!(
         program::run(program::java(&java, "GroupTools").arg(&broker.listening)).unwrap()
@@ -36,18 +38,20 @@ fn the_tools_for_groups_print_what_they_do_with_kafka() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_trial_judges_real_members_of_the_new_protocol() {
     run_fixture("member.scenario.toml", "1..=2");
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_trial_follows_several_effects_and_a_retry_topic() {
     run_fixture("effects.scenario.toml", "1..=1");
 }
 
 /// Runs a scenario whose program needs librdkafka, and checks its expectations.
 fn run_fixture(file: &str, seeds: &str) {
-    let Some(python) = or_skip("librdkafka", environment::python()) else { return };
+    let python = environment::python();
     let path = format!("{}:{}", python.parent().unwrap().display(), std::env::var("PATH").unwrap());
     let mut trial = std::process::Command::new(env!("CARGO_BIN_EXE_retrial"));
     trial.args(["run", file, "--seeds", seeds]).env("PATH", path);

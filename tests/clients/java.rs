@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 use std::sync::mpsc;
 
-use super::environment::{self, or_skip, sources};
+use super::environment::{self, sources};
 use super::program::Process;
 use super::{broker::Broker, program};
 
@@ -12,9 +12,10 @@ use super::{broker::Broker, program};
 const WORDS: &str = "2000";
 
 #[test]
+#[ignore = "needs Python, Java and Maven"]
 fn transactions_of_javas_client_and_tool_are_as_with_kafka() {
-    let Some(python) = or_skip("aiokafka", environment::python()) else { return };
-    let Some(java) = or_skip("the Java client", environment::java_client()) else { return };
+    let python = environment::python();
+    let java = environment::java_client();
     // Without verification, as before Kafka 3.6, a client can leave a hanging transaction.
     let off = "transaction.partition.verification.enable=false";
     let broker = Broker::start_with(&["--set", off]);
@@ -29,8 +30,9 @@ fn transactions_of_javas_client_and_tool_are_as_with_kafka() {
 
 /// The snapshot is what Apache Kafka 4.4 gives.
 #[test]
+#[ignore = "needs Java and Maven"]
 fn a_share_group_of_javas_client_and_tool_is_as_with_kafka() {
-    let Some(java) = or_skip("the Java client", environment::java_client()) else { return };
+    let java = environment::java_client();
     let mut broker = Broker::start_with(&[
         "--set",
         "group.share.heartbeat.interval.ms=200",
@@ -48,8 +50,9 @@ fn a_share_group_of_javas_client_and_tool_is_as_with_kafka() {
 
 /// The application and the broker are killed in turn. Each word must be counted exactly once all the same.
 #[test]
+#[ignore = "needs Java and Maven"]
 fn kafka_streams_counts_each_word_once_through_kills_and_restarts() {
-    let Some(java) = or_skip("Kafka Streams", environment::java_client()) else { return };
+    let java = environment::java_client();
     let mut broker = Broker::start_with(&["--set", "group.min.session.timeout.ms=1000"]);
     let state = tempfile::tempdir().unwrap();
     let address = broker.listening.clone();

@@ -7,7 +7,7 @@ use std::{path::Path, process::Command, sync::Mutex};
 use retrial::testbed::history::{GroupChange, MachineEvent};
 use retrial::testbed::{scenario::Scenario, trial::run_trial};
 
-use super::environment::{self, or_skip, sources};
+use super::environment::{self, sources};
 use super::{broker::Broker, program};
 
 /// The ways of reading: the client library, the step in the plan's loop, and the name in `consume.py`.
@@ -146,8 +146,9 @@ fn compare(
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn simulated_kafka_python_and_librdkafka_commit_what_the_real_ones_commit() {
-    let Some(python) = or_skip("kafka-python", environment::python()) else { return };
+    let python = environment::python();
     compare(&python, &Behaviour::all(&READINGS), |behaviour, address| {
         let mut command = program(&python, "consume.py");
         command.args([address, "ten", &behaviour.group(), behaviour.reading]);
@@ -157,9 +158,10 @@ fn simulated_kafka_python_and_librdkafka_commit_what_the_real_ones_commit() {
 }
 
 #[test]
+#[ignore = "needs Python, Java and Maven"]
 fn simulated_java_consumers_commit_what_the_real_ones_commit() {
-    let Some(python) = or_skip("kafka-python", environment::python()) else { return };
-    let Some(java) = or_skip("the Java client", environment::java_client()) else { return };
+    let python = environment::python();
+    let java = environment::java_client();
     compare(&python, &Behaviour::all(&[("java", "poll", "java")]), |behaviour, address| {
         let mut command = program::java(&java, "Consume");
         command.args([address, "ten", &behaviour.group(), behaviour.commit, behaviour.end]);
@@ -168,8 +170,9 @@ fn simulated_java_consumers_commit_what_the_real_ones_commit() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn simulated_producers_choose_the_partitions_that_the_real_ones_choose() {
-    let Some(python) = or_skip("kafka-python", environment::python()) else { return };
+    let python = environment::python();
     let broker = Broker::start_with(&[]);
     program::run(program(&python, "topics.py").arg(&broker.listening)).unwrap();
     for library in ["kafka-python", "librdkafka"] {

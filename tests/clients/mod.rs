@@ -4,9 +4,8 @@
 //! users of that client do, and prints the result. [`snapshots`](self) contain the expected output. To try one:
 //! `retrial serve`, then `python tests/clients/kafka_python/producer.py 127.0.0.1:9092`.
 //!
-//! The clients come from their own package registries, once per target directory. Without Python, Node, kcat or a
-//! network, these tests are skipped with a message on one line. With `RETRIAL_CLIENTS=required` they fail instead. Time
-//! is real here, but only limits how long a test may wait.
+//! The clients are installed from their package registries, once per target directory, so these tests belong to the
+//! second tier (`cargo test -- --ignored`). They run in real time, which only bounds how long a test may wait.
 
 mod broker;
 mod by_hand;

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::environment::{self, or_skip, sources};
+use super::environment::{self, sources};
 use super::{broker::Broker, program};
 
 /// Returns a file of the test authority, which signed the broker's certificate and that of alice.
@@ -26,8 +26,9 @@ const MECHANISMS: &str = "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-
 
 /// The snapshot is what the program prints with Kafka 4.4.
 #[test]
+#[ignore = "needs Java and Maven"]
 fn rights_of_javas_client_are_as_with_kafka() {
-    let Some(java) = or_skip("the Java client", environment::java_client()) else { return };
+    let java = environment::java_client();
     let authorizer =
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let settings = [MECHANISMS, PLAIN_USERS, authorizer, "super.users=User:admin"];
@@ -38,8 +39,9 @@ fn rights_of_javas_client_are_as_with_kafka() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn clients_in_python_log_in_with_password_or_certificate() {
-    let Some(python) = or_skip("kafka-python", environment::python()) else { return };
+    let python = environment::python();
     let log_in = sources().join("security/log_in.py");
     let with_passwords = start("SASL_SSL", &[MECHANISMS, PLAIN_USERS]);
     let trusted = format!("ssl.truststore.location={}", certificate("ca.pem"));

@@ -9,7 +9,7 @@ use std::{fs, process::Command, sync::Mutex};
 
 use bytes::Bytes;
 
-use super::environment::{self, ToolPath, or_skip, sources};
+use super::environment::{self, sources};
 use super::program::{self, Ran};
 use super::{broker::Broker, golden, recorder::Recorder, requests, stored};
 
@@ -20,10 +20,9 @@ const AT_ONCE: usize = 4;
 /// requests and the compressions that occurred.
 fn judge(
     folder: &str,
-    found: ToolPath,
+    tool: &Path,
     command: fn(&Path, &Path) -> Command,
-) -> Option<(Vec<Bytes>, BTreeSet<&'static str>)> {
-    let tool = or_skip(folder, found)?;
+) -> (Vec<Bytes>, BTreeSet<&'static str>) {
     let programs = programs(folder);
     assert!(!programs.is_empty(), "there are programs in {folder}");
     let recorder = Recorder::listen();
@@ -36,7 +35,7 @@ fn judge(
             scope.spawn(|| {
                 loop {
                     let Some(program) = waiting.lock().unwrap().next() else { return };
-                    let printed = program::run(command(&tool, &program).arg(&recorder.address));
+                    let printed = program::run(command(tool, &program).arg(&recorder.address));
                     ran.lock().unwrap().insert(program, printed);
                 }
             });
@@ -48,14 +47,14 @@ fn judge(
         requests::check(request).unwrap_or_else(|error| panic!("{folder}: {error}"));
     }
     let compressions = stored::check(&requests, &broker.data(), &broker.listening);
-    Some((requests, compressions))
+    (requests, compressions)
 }
 
 /// Runs the programs of one client, which must use every compression.
-fn judge_alone(folder: &str, found: ToolPath, command: fn(&Path, &Path) -> Command) {
-    let Some((requests, compressions)) = judge(folder, found, command) else { return };
+fn judge_alone(folder: &str, tool: &Path, command: fn(&Path, &Path) -> Command) {
+    let (requests, compressions) = judge(folder, tool, command);
     assert_eq!(compressions, stored::every_compression(), "{folder} writes them all");
-    if std::env::var("RETRIAL_CLIENTS").is_ok_and(|value| value == "record") {
+    if std::env::var_os("RETRIAL_RECORD").is_some() {
         golden::record(folder, &requests);
     }
 }
@@ -80,31 +79,37 @@ fn compare(folder: &str, ran: BTreeMap<PathBuf, Ran>) {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn kafka_python_finds_the_broker_it_expects() {
-    judge_alone("kafka_python", environment::python(), program::python);
+    judge_alone("kafka_python", &environment::python(), program::python);
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn librdkafka_finds_the_broker_it_expects() {
-    judge_alone("librdkafka", environment::python(), program::python);
+    judge_alone("librdkafka", &environment::python(), program::python);
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn aiokafka_finds_the_broker_it_expects() {
-    judge_alone("aiokafka", environment::python(), program::python);
+    judge_alone("aiokafka", &environment::python(), program::python);
 }
 
 #[test]
+#[ignore = "needs Node.js"]
 fn kafkajs_finds_the_broker_it_expects() {
-    judge_alone("kafkajs", environment::node_modules(&sources()), program::node);
+    judge_alone("kafkajs", &environment::node_modules(&sources()), program::node);
 }
 
 #[test]
+#[ignore = "needs kcat"]
 fn kcat_finds_the_broker_it_expects() {
-    judge_alone("kcat", environment::kcat(), |_, program| program::shell(program));
+    judge_alone("kcat", &environment::kcat(), |_, program| program::shell(program));
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn clients_of_several_makes_share_a_group_and_a_topic() {
-    judge("together", environment::python(), program::python);
+    judge("together", &environment::python(), program::python);
 }

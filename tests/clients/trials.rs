@@ -2,11 +2,11 @@
 
 use std::{env, path::Path, process::Command};
 
-use super::environment::{or_skip, python};
+use super::environment::python;
 
 /// Runs a scenario of `tests/fixtures/wire` with its variants, whose expectations must all be met.
 fn passes(name: &str) {
-    let Some(python) = or_skip("confluent-kafka", python()) else { return };
+    let python = python();
     let path = format!("{}:{}", python.parent().unwrap().display(), env::var("PATH").unwrap());
     let output = Command::new(env!("CARGO_BIN_EXE_retrial"))
         .args(["run", &format!("{name}.scenario.toml")])
@@ -19,11 +19,13 @@ fn passes(name: &str) {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_process_with_several_clients_mixes_with_simulated_ones() {
     passes("relay");
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn the_resend_of_an_application_is_a_duplicate() {
     passes("resend");
 }

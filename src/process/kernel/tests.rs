@@ -120,6 +120,7 @@ fn run_python(seed: u64, script: &str) -> Ran {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn a_program_sleeps_in_virtual_time() {
     let ran = run_program(1, "sleep", &["1000"]);
     assert_eq!(ran.ending, Ending::Exited(0));
@@ -127,6 +128,7 @@ fn a_program_sleeps_in_virtual_time() {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn a_shell_starts_other_programs() {
     let script = "echo \"$(date -u +%Y)\" | tr 0 o | sed s/6/six/; sleep 3 & wait; exit 3";
     let ran = run_program(1, "sh", &["-c", script]);
@@ -136,6 +138,7 @@ fn a_shell_starts_other_programs() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_signal_does_not_hold_up_the_wait_for_a_child() {
     let script = "
 import os, signal, time
@@ -161,6 +164,7 @@ print('done')
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn python_is_the_same_with_the_same_seed() {
     let script = "
 import random, threading, time, socket
@@ -183,6 +187,7 @@ with socket.create_connection(('server', 7)) as s:
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn a_program_that_breaks_a_limit_ends_with_a_sentence() {
     let failed = |script| match run_program(1, "sh", &["-c", script]).ending {
         Ending::Failed(sentence) => sentence,
@@ -194,6 +199,7 @@ fn a_program_that_breaks_a_limit_ends_with_a_sentence() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn processes_beyond_the_limit_are_refused() {
     let ran = run_python(
         1,
@@ -214,6 +220,7 @@ except BlockingIOError:
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_timer_of_the_system_ends_in_virtual_time() {
     let ran = run_python(
         1,
@@ -230,6 +237,7 @@ signal.pause()
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn children_have_the_numbers_of_this_world_and_share_memory() {
     let script = "
 import multiprocessing, os, signal, subprocess, time
@@ -256,6 +264,7 @@ worker.join()
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn files_have_the_times_and_the_order_of_the_world() {
     let script = "
 import os, shutil, time
@@ -282,6 +291,7 @@ os.rmdir('many')
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn the_shortcut_shows_nothing_of_this_computer() {
     let script = "
 import os, time
@@ -327,6 +337,7 @@ print(time.monotonic_ns(), time.thread_time_ns())
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_quiet_call_takes_the_time_of_a_held_one() {
     let held = beside_a_sleeper(&libc::SYS_getppid.to_string());
     assert_eq!(beside_a_sleeper(&libc::SYS_gettid.to_string()), held);
@@ -335,6 +346,7 @@ fn a_quiet_call_takes_the_time_of_a_held_one() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn the_shortcut_knows_each_thread_and_where_it_waits() {
     let script = format!(
         "
@@ -360,6 +372,7 @@ print(woken, threading.get_native_id())
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_sleep_as_in_go_has_the_slack_of_linux() {
     let script = format!(
         "
@@ -377,6 +390,7 @@ print(round((time.monotonic() - start) * 1000))
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn nothing_under_proc_tells_of_this_computer() {
     let ran = run_program(1, "cat", &["/proc/self/io", "/proc/1/stat", "/proc/self/mountinfo"]);
     assert!(ran.printed.starts_with("rchar: 0\n"), "{ran:?}");
@@ -384,6 +398,7 @@ fn nothing_under_proc_tells_of_this_computer() {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn a_thread_that_waits_for_a_file_lets_others_run() {
     let ran =
         run_program(1, "sh", &["-c", "(sleep 0.001; :> there) & until [ -e there ]; do :; done"]);
@@ -391,6 +406,7 @@ fn a_thread_that_waits_for_a_file_lets_others_run() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_thread_that_reads_the_clock_in_a_loop_lets_others_run() {
     let script = "import threading, time\ndone = []\nthreading.Timer(0.02, done.append, [1]).start()\n\
                   while not done: time.monotonic()\nprint('done')";
@@ -398,6 +414,7 @@ fn a_thread_that_reads_the_clock_in_a_loop_lets_others_run() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_file_keeps_its_number_under_other_names() {
     let script = "
 import os
@@ -412,12 +429,14 @@ print([os.stat(name).st_ino == first for name in ['old', 'link', 'log']], os.sta
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn output_has_its_usual_paths() {
     let script = "echo one > /dev/stdout; echo two | cat /dev/stdin > /proc/self/fd/2";
     assert_eq!(run_program(1, "sh", &["-c", script]).printed, "one\ntwo\n");
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn a_program_changes_the_mode_of_its_own_files_only() {
     let outside = tempfile::NamedTempFile::new().unwrap();
     let outside = outside.path().display();
@@ -427,6 +446,7 @@ fn a_program_changes_the_mode_of_its_own_files_only() {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn a_wait_that_is_not_simulated_is_named() {
     let ran = run_program(1, "sh", &["-c", "mkfifo pipe; cat pipe"]);
     let Ending::Failed(sentence) = ran.ending else { panic!("{ran:?}") };
@@ -434,6 +454,7 @@ fn a_wait_that_is_not_simulated_is_named() {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn a_program_is_loaded_after_its_streams_were_moved_or_closed() {
     let script = "echo one >&2; /bin/echo two; /bin/echo three <&-";
     assert_eq!(run_program(1, "sh", &["-c", script]).printed, "one\ntwo\nthree\n");

@@ -1,5 +1,7 @@
 //! Runs programs that every Linux has.
 
+#![cfg_attr(not(target_arch = "x86_64"), allow(dead_code, reason = "the fast path is x86-64 only"))]
+
 use std::{ffi::OsString, path::Path, time::Duration};
 
 use crate::{Call, ClockPage, Exit, Filter, Foreign, Happening, Launch, Quiet, Rule, Supervisor};
@@ -62,6 +64,7 @@ fn output(mut supervisor: Supervisor, clock: ClockPage) -> (String, Exit) {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn a_program_reads_the_clock_that_it_is_given() {
     let clock =
         ClockPage { monotonic: 5_000_000_000, wall_ahead: 1_767_225_600_000_000_000, step: 1 };
@@ -70,6 +73,7 @@ fn a_program_reads_the_clock_that_it_is_given() {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn a_program_writes_only_where_it_may() {
     let shell = start("/bin/sh", &["-c", "echo hello > /retrial-was-here; exit 3"], &[]);
     let (printed, exit) = output(shell, ClockPage::default());
@@ -78,6 +82,7 @@ fn a_program_writes_only_where_it_may() {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn a_dropped_supervisor_leaves_no_process() {
     let mut sleeper = start("/bin/sleep", &["1000"], &[libc::SYS_clock_nanosleep]);
     let process = sleeper.first();
@@ -90,6 +95,7 @@ fn a_dropped_supervisor_leaves_no_process() {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19 and ptrace"]
 fn a_program_that_does_not_exist_is_an_error() {
     let mut nothing = start("/no/such/program", &[], &[]);
     let process = nothing.first();
@@ -123,7 +129,8 @@ fn held_looks(path: &str, foreign: &Foreign, free_calls: u64) -> usize {
 }
 
 #[test]
-#[cfg_attr(not(target_arch = "x86_64"), ignore = "there is no shortcut")]
+#[ignore = "needs Linux 5.19 and ptrace"]
+#[cfg(target_arch = "x86_64")]
 fn a_process_looks_at_foreign_files_itself_while_it_has_free_calls() {
     let by_path = Foreign { except: &[Path::new("/dev/"), Path::new("/etc")], before: 0 };
     for path in ["/usr", "/no/such/folder", "/et"] {
@@ -162,7 +169,8 @@ fn held_and_quiet(number: i64, arguments: &str, terms: Option<Quiet>) -> (u64, u
 }
 
 #[test]
-#[cfg_attr(not(target_arch = "x86_64"), ignore = "there is no shortcut")]
+#[ignore = "needs Perl"]
+#[cfg(target_arch = "x86_64")]
 fn a_process_answers_quiet_calls_itself_on_the_terms_that_it_is_given() {
     let terms = Quiet { until: 1000, call_time: 10, thread: 7, free_calls: 2, awaited: &[8, 12] };
     let gettid = |terms| held_and_quiet(libc::SYS_gettid, "4096", terms);

@@ -147,6 +147,7 @@ fn a_variation_that_reaches_something_new_earns_another() {
 }
 
 #[test]
+#[ignore = "long campaign"]
 fn the_last_seed_of_a_window_varies_its_rarest_plans_in_any_split() {
     let hunt = |seeds, shard: &str| {
         let grounds = vec![Ground::named("producers", &[]).unwrap()];
