@@ -7,13 +7,12 @@ mod circles;
 mod exports;
 mod fence;
 mod handlers;
-mod linted;
 mod paths;
 mod source;
 
 use source::Source;
 
-/// A place that breaks a rule: `src/a.rs:12: why`.
+/// A violation of a rule, formatted as `src/a.rs:12: reason`.
 type Breach = String;
 
 fn assert_none(breaches: &[Breach]) {
