@@ -1,0 +1,25 @@
+# Real programs run in virtual time only on Linux 5.19 or newer. This image provides that on macOS and Windows:
+#
+#     docker build --tag retrial .
+#     docker run --rm --security-opt seccomp=unconfined --volume "$PWD:/work" retrial run FILE
+#
+# Docker's default seccomp profile blocks personality(ADDR_NO_RANDOMIZE) and pidfd_getfd, which Retrial needs to make
+# runs of a program repeatable. Build for the host's own processor: emulators do not provide seccomp and ptrace.
+#
+# The program under test runs in this container, so the image needs its runtime. The default is Python; any base with
+# glibc 2.36 or newer works, for example `--build-arg BASE=node:22-bookworm-slim`.
+ARG BASE=python:3.11-slim-bookworm
+
+FROM rust:1-bookworm AS build
+WORKDIR /src
+COPY . .
+# The commit that `retrial --version` names, as "HASH DATE"; .git is not copied.
+ARG RETRIAL_COMMIT
+# The wrapper only matters to tests, and a checkout on Windows may have changed its line endings.
+RUN RUSTC_WORKSPACE_WRAPPER= cargo install --path . --locked --root /opt/retrial
+
+FROM ${BASE}
+COPY --from=build /opt/retrial/bin/retrial /usr/local/bin/
+WORKDIR /work
+ENTRYPOINT ["retrial"]
+CMD ["--help"]
