@@ -1,6 +1,6 @@
-//! Each violation has a cause if the history contains one.
+//! The diagnosis finds a cause for nearly every violation.
 //!
-//! Plans are judged by every guarantee, not only by those that their settings promise, to get many violations.
+//! To get many violations, each trial is checked against every guarantee, not only those that its settings promise.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -12,19 +12,19 @@ use retrial_campaign::{Campaign, DELIVERY, QUEUES, REPLICATION, entries};
 
 /// Number of trials of each campaign.
 const TRIALS: u64 = 25;
-/// The share of violations that may be unexplained.
+/// Largest acceptable fraction of violations without a cause.
 const UNEXPLAINED_SHARE: f64 = 0.01;
 
-/// The number of violations and the first of them, by guarantee and cause.
+/// For each guarantee and cause: the number of trials with that violation, and the first example.
 type Causes = BTreeMap<(Guarantee, Cause), (u64, String)>;
 
-/// Returns all names for which a guarantee can be checked.
+/// Returns everything that a guarantee can be about: topics, producers, groups and the cluster.
 fn subjects(plan: &Plan) -> Vec<String> {
     let names = plan.topics.keys().chain(plan.producers.keys()).chain(plan.groups.keys());
     names.cloned().chain(["cluster".to_owned()]).collect()
 }
 
-/// Counts each cause of a broken guarantee once per trial, so that frequent causes do not hide the others.
+/// Counts each pair of guarantee and cause once per trial, so that frequent causes do not hide the others.
 fn note(trial: &Trial, past: &str, causes: &mut Causes) {
     let judge = Judge::of(&trial.history);
     let mut seen = BTreeMap::new();
@@ -42,7 +42,7 @@ fn note(trial: &Trial, past: &str, causes: &mut Causes) {
     }
 }
 
-/// Runs a campaign with a former behaviour of Kafka; `past` is its entry in the catalogue.
+/// Runs a campaign with `change` applied to each plan. `past` labels the historical bug that it enables.
 fn sweep_all(campaign: &Campaign, past: &str, change: fn(&mut Plan), causes: &Mutex<Causes>) {
     let job = |seed| {
         let mut plan = Plan::clone(&campaign.plan(seed));

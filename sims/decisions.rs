@@ -1,4 +1,4 @@
-//! Some campaign of `cargo test` reaches each decision that the code of brokers and clients names, and each API.
+//! Together, the long campaigns hit every coverage point (`reached!`) of the brokers and clients, and every served API.
 
 use std::{collections::BTreeSet, fs, path::Path};
 
@@ -6,7 +6,7 @@ use retrial::kafka::broker::SERVED;
 
 use crate::campaigns::SWEEPS;
 
-/// Adds the name in each `reached!` of the files in this folder, apart from their tests.
+/// Collects the name of each `reached!` call below a directory.
 fn named_in(folder: &Path, names: &mut Vec<String>) {
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
@@ -26,7 +26,7 @@ fn named() -> Vec<String> {
     let mut names = Vec::new();
     for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("src/kafka")).unwrap() {
         let folder = entry.unwrap().path();
-        // The macro is defined there.
+        // This crate only defines the macro.
         if !folder.ends_with("types") {
             named_in(&folder, &mut names);
         }
@@ -53,6 +53,6 @@ fn every_named_decision_and_every_api_is_reached() {
     missed.retain(|name| !reached.contains(name));
     assert!(
         missed.is_empty(),
-        "no campaign reaches {missed:#?}\n`retrial hunt --reached --for 10m` shows which come near"
+        "no campaign hits {missed:#?}\n`retrial hunt --reached --for 10m` shows which campaigns come close"
     );
 }

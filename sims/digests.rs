@@ -1,7 +1,7 @@
-//! Stored digests of a few trials, which must be the same in any build on any machine.
+//! Stored digests of a few trials, which must be the same in every build and on every machine.
 //!
-//! `cargo test` checks them in a debug build and `cargo bench` in a release build. A commit that changes trials on
-//! purpose contains the new digests:
+//! `cargo test` checks them in a dev build, and `cargo bench` checks the first in a fully optimised one. A commit that
+//! deliberately changes the course of trials must update them:
 //!
 //! ```text
 //! INSTA_UPDATE=always cargo test --test sims digests
@@ -12,7 +12,7 @@ use retrial_campaign::DELIVERY;
 
 use crate::standard;
 
-/// Number of plans drawn by the campaign whose digests are stored; each runs with its own seed.
+/// Number of generated plans whose digests are stored. Each runs with the seed that generated it.
 const DRAWN: u64 = 6;
 
 #[test]

@@ -1,4 +1,4 @@
-//! Each setting that has an effect in a trial is drawn by some campaign, with another value than its default.
+//! For every setting that affects a trial, some campaign generates a value other than the default.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +6,10 @@ use retrial::kafka::config::{Side, Support, find, rows};
 use retrial::testbed::plan::{Action, ConfigMap, Plan};
 use retrial_campaign::campaigns;
 
-/// The number of plans that are drawn of each campaign.
+/// Number of plans to generate per campaign.
 const PLANS: u64 = 60;
 
-/// The settings that no campaign draws, by their reason.
+/// Settings that no campaign varies, grouped by the reason.
 const NOT_DRAWN: &[(&str, &[&str])] = &[
     ("the plan names its clients and groups", &["client.id", "group.id"]),
     (
@@ -21,7 +21,7 @@ const NOT_DRAWN: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "a broker or client that meets this limit after the heal stays outside",
+        "a broker or client that hits this limit after the faults are healed never rejoins",
         &["initial.broker.registration.timeout.ms", "max.connections"],
     ),
     (
@@ -44,7 +44,7 @@ const NOT_DRAWN: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// Returns all tables of settings in the plan.
+/// Returns every configuration map in the plan.
 fn tables(plan: &Plan) -> Vec<(Side, &ConfigMap)> {
     let mut tables = vec![(Side::Broker, &plan.cluster.config)];
     tables.extend(plan.topics.values().map(|topic| (Side::Topic, &topic.config)));

@@ -1,4 +1,4 @@
-//! How a trial's cost grows with the cluster: the standard trial with more brokers, partitions or records.
+//! Measures how the cost of the standard trial scales with the number of brokers, partitions and records.
 
 use std::{hint::black_box, time::Duration};
 
@@ -8,10 +8,10 @@ use retrial::testbed::trial::run_trial;
 
 /// Number of trials of each size.
 const TRIALS: u64 = 8;
-/// The time in which the producers send, for any number of records.
+/// How long the producers send, whatever the number of records.
 const SENDING_MS: u64 = 25_000;
 
-/// One quantity with its sizes, ascending; the first is the standard trial's.
+/// A dimension to scale, with its sizes in ascending order. The first size is that of the standard trial.
 struct Growth {
     what: &'static str,
     sizes: [u32; 3],
@@ -45,10 +45,10 @@ fn records(plan: &mut Plan, count: u32) {
     }
 }
 
-/// Prints a row for each size. Under linear growth, one more always costs the same.
+/// Prints a row for each size. The last column is the marginal cost, which is constant if growth is linear.
 pub fn show(standard: &Plan) {
     println!("growth of the standard trial, milliseconds of CPU");
-    println!("  {:>10} {:>8} {:>9} {:>9} {:>14}", "", "", "a trial", "messages", "one more costs");
+    println!("  {:>10} {:>8} {:>9} {:>9} {:>14}", "", "", "a trial", "messages", "marginal cost");
     for Growth { what, sizes, set } in GROWTHS {
         let mut before: Option<(u32, f64)> = None;
         for size in sizes {
@@ -64,7 +64,7 @@ pub fn show(standard: &Plan) {
     }
 }
 
-/// Returns a trial's milliseconds of CPU and its messages, on average.
+/// Returns the mean CPU time (in milliseconds) and the mean number of messages per trial.
 fn cost(plan: &Plan) -> (f64, u64) {
     let started = ProcessTime::now();
     let mut messages = 0;

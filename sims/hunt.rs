@@ -1,4 +1,4 @@
-//! Runs a campaign as `retrial hunt` does, and fails with the smallest plan of a find, or if the campaign was vacuous.
+//! Runs campaigns as `retrial hunt` does, and checks that they found no anomaly and were not vacuous.
 
 use std::{io::Write, ops::ControlFlow, ops::RangeInclusive};
 
@@ -6,7 +6,8 @@ use retrial::testbed::scenario::to_toml;
 use retrial_campaign::{Campaign, campaigns};
 use retrial_hunt::{FoundAnomaly, Ground, Hunt, Shard, Summary, shrink};
 
-/// The share of judgements of one guarantee that may be unknown. In some drawn plans a producer or a group has nothing to do.
+/// Largest acceptable fraction of unknown verdicts per guarantee. Some are inevitable: a generated plan may leave a
+/// producer or a group with nothing to do.
 const UNKNOWN_SHARE: f64 = 0.02;
 
 /// Looks up a campaign by name.
@@ -47,21 +48,21 @@ pub fn assert_no_anomaly(name: &str, summary: &Summary) {
     }
 }
 
-/// Returns the shrunk plan as a scenario file. It first prints the find and stores its plan, because shrinking may take
-/// minutes. Test runners do not capture this.
+/// Returns the shrunk plan as a scenario file. Shrinking may take minutes, so the anomaly and the original plan are
+/// reported first, bypassing the output capture of the test harness.
 fn smallest_plan(hunt: &Hunt, found: &FoundAnomaly) -> String {
     let Some(trial) = hunt.repeat(found).filter(|_| found.find.anomaly.can_be_shrunk()) else {
-        return "# This find cannot be shrunk.".to_owned();
+        return "# This anomaly cannot be shrunk.".to_owned();
     };
     let file = format!("{}/failed-{}.scenario.toml", env!("CARGO_TARGET_TMPDIR"), trial.plan.name);
-    std::fs::write(&file, to_toml(&trial.plan)).expect("the target directory takes a file");
+    std::fs::write(&file, to_toml(&trial.plan)).expect("the target directory is writable");
     let text = format!("{}\n  retrial run {file}\nShrinking this plan...\n", found.find);
-    std::io::stderr().write_all(text.as_bytes()).expect("standard error takes text");
+    std::io::stderr().write_all(text.as_bytes()).expect("stderr is writable");
     let origin = format!("From seed {} of the campaign {}.", trial.seed, found.ground);
     shrink(trial, found.find.clone(), threads(), |_| {}).to_file(&origin)
 }
 
-/// Returns the report of a failure; its last line is the command that repeats it.
+/// Formats a failure. The last line is the command that reproduces it.
 fn tell(campaign: &Campaign, summary: &Summary, first: &FoundAnomaly, smallest: &str) -> String {
     let all =
         summary.found.iter().map(|it| format!("  seeds {:?}: {}\n", it.seeds, it.find.anomaly));
@@ -78,7 +79,7 @@ fn tell(campaign: &Campaign, summary: &Summary, first: &FoundAnomaly, smallest: 
     )
 }
 
-/// Checks that the campaign reached all required states, and judged every guarantee that it claims.
+/// Checks that the campaign reached all of its required states and obtained a verdict for every guarantee it claims.
 pub fn assert_not_vacuous(campaign: &Campaign, summary: &Summary) {
     let states = campaign.must_reach.iter().map(ToString::to_string);
     let missed: Vec<_> = states.filter(|state| !summary.reached.contains_key(state)).collect();
@@ -100,7 +101,7 @@ mod tests {
 
     use super::*;
 
-    /// A failing campaign prints a plan that can be run.
+    /// A failing campaign prints its plan as a scenario file, which must load as the same plan.
     #[test]
     fn drawn_plans_survive_their_files() {
         for campaign in wide_campaigns() {

@@ -1,7 +1,8 @@
-//! Seeded campaigns: they draw plans from seeds and search for a trial that breaks a promise.
+//! Randomised simulation tests: campaigns generate plans from seeds and search for a trial that violates a guarantee.
 //!
-//! `RETRIAL_SEEDS=0..=99999` runs more seeds, `RETRIAL_SEED=17` repeats one trial. A failure prints the command that
-//! repeats it.
+//! `cargo test --test sims` runs a few seeds of each campaign. `RETRIAL_SEEDS=0..=999` or `RETRIAL_SEED=17` selects
+//! other seeds for it, and `-- --ignored` runs the long campaigns instead. A failure prints the command that reproduces
+//! it.
 
 // Tests read the environment, and panic if a check fails.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]

@@ -1,15 +1,15 @@
-//! `cargo bench --bench programs [-- [--variant=ID] FILE...]`: what the simulation adds to the CPU time of real programs.
+//! `cargo bench --bench programs [-- [--variant=ID] FILE...]`: the CPU overhead of running real programs in simulation.
 //!
-//! A scenario runs in virtual time and in real time, in turns. In real time only the programs count. Two parts of the
-//! virtual run are set against that:
+//! Each scenario runs alternately in virtual time and in real time. The baseline is the CPU time of the programs alone
+//! in real time. Two figures from the virtual-time run are compared with it:
 //!
-//! - The programs with their held calls: their own time, and the time that `retrial` spends on them
+//! - The programs, plus the time that `retrial` spends handling their intercepted system calls
 //!   (`process/kernel/meter.rs`).
-//! - The whole trial. It also has the brokers, the simulated clients, the checkers, the report and the start of `retrial`.
+//! - The whole trial, which adds the brokers, the simulated clients, the checkers, the report and start-up.
 //!
-//! Without files it takes the examples, as far as they are prepared (`examples/README.md`). Real time takes long: up to
-//! eight minutes for each example.
-#![allow(clippy::disallowed_methods, reason = "real processes, and what the system tells of them")]
+//! Without arguments it runs the examples that have been built (see `examples/README.md`). The real-time runs take up
+//! to eight minutes per example.
+#![allow(clippy::disallowed_methods, reason = "starts real processes and reads /proc")]
 
 use std::{
     env, fs, io,
@@ -19,7 +19,7 @@ use std::{
 
 use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 
-/// How often a scenario runs in real time. It runs in virtual time before and after each of these.
+/// Number of real-time runs of a scenario. A virtual-time run precedes and follows each.
 const ROUNDS: usize = 3;
 
 /// The unit of the times in `/proc`, in seconds.
@@ -28,7 +28,8 @@ const TICK: f64 = 0.01;
 /// The CPU time of one run, in seconds.
 struct Cost {
     retrial: f64,
-    /// The part of `retrial` that starts the programs, answers their calls and ends them; 0 in real time.
+    /// The part of `retrial`'s time spent starting programs, handling their system calls and ending them; 0 in real
+    /// time.
     serving: f64,
     programs: f64,
 }
@@ -39,7 +40,7 @@ fn main() -> io::Result<()> {
     if files.is_empty() {
         files = examples()?;
     }
-    println!("| scenario | programs alone | with held calls | ratio | whole trial | ratio |");
+    println!("| scenario | programs alone | with interception | ratio | whole trial | ratio |");
     println!("|---|---|---|---|---|---|");
     for file in files {
         let name = file.parent().and_then(Path::file_name).unwrap_or_default().display();
@@ -60,7 +61,7 @@ fn examples() -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Returns the medians of a scenario, as cells of a table.
+/// Returns the median costs of a scenario as cells of a Markdown table.
 fn compare(file: &Path) -> io::Result<String> {
     let mut simulated = Vec::new();
     let mut real = Vec::new();
@@ -85,7 +86,7 @@ fn median(costs: &[Cost], part: fn(&Cost) -> f64) -> f64 {
     times[(times.len() - 1) / 2].midpoint(times[times.len() / 2])
 }
 
-/// Runs one trial of the scenario, which must meet its expectations: a program that fails at once costs nothing.
+/// Runs one trial. It must meet its expectations, since a program that fails immediately would look cheap.
 fn run(file: &Path, options: &[&str]) -> io::Result<Cost> {
     let variant = env::args().find(|argument| argument.starts_with("--variant="));
     let mut retrial = Command::new(env!("CARGO_BIN_EXE_retrial"))
@@ -99,16 +100,18 @@ fn run(file: &Path, options: &[&str]) -> io::Result<Cost> {
     let log = io::read_to_string(retrial.stderr.take().expect("it is piped"))?;
     let logged = log.lines().filter_map(|line| line.split_once("cpu_seconds="));
     let serving = logged.flat_map(|(_, seconds)| seconds.parse::<f64>()).sum();
-    // Linux keeps the CPU times of an ended process in /proc until its parent reads the exit code.
+    // WNOWAIT leaves the process a zombie, so its CPU times can still be read from /proc.
     waitid(WaitId::Pid(Pid::from_child(&retrial)), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT)?;
     let status = fs::read_to_string(format!("/proc/{}/stat", retrial.id()))?;
     if !retrial.wait()?.success() {
-        return Err(io::Error::other(format!("its trial failed {options:?}. Is it prepared?")));
+        return Err(io::Error::other(format!(
+            "its trial failed {options:?}. Has its program been built?"
+        )));
     }
-    // Behind the name are eleven other fields, and then the times of user and system: its own, and those of its children.
+    // Fields 14 to 17 in proc_pid_stat(5): utime, stime, cutime and cstime. Field 3 is the first after the name.
     let fields = status.rsplit(')').next().unwrap_or_default().split_whitespace();
     let ticks: Vec<f64> = fields.skip(11).take(4).flat_map(str::parse).collect();
-    // Each of two times was rounded down, by half a tick on average.
+    // Both values were rounded down, by half a tick on average.
     let seconds = |pair: &[f64]| (pair.iter().sum::<f64>() + 1.0) * TICK;
     Ok(Cost { retrial: seconds(&ticks[..2]), serving, programs: seconds(&ticks[2..]) })
 }

@@ -1,8 +1,8 @@
-//! `cargo bench --bench rates`: how many seeds it takes to find a former bug of Kafka. It also checks that the present
-//! behaviour is free of it. Writes a table in Markdown.
+//! `cargo bench --bench rates`: how many seeds it takes to find each historical bug of Kafka, and whether the same
+//! campaign is clean without the bug. Prints a Markdown table.
 //!
-//! `RATES=3,10` runs only these entries, `RATES_TRIALS=500` fewer trials with the past behaviour, `RATES_PRESENT=1000`
-//! fewer with the present one.
+//! `RATES=3,10` selects entries of the catalogue. `RATES_TRIALS=500` limits the trials with the bug, and
+//! `RATES_PRESENT=1000` those without it.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
@@ -15,15 +15,15 @@ use retrial::testbed::scenario::to_toml;
 use retrial::testbed::trial::{Job, sweep};
 use retrial_campaign::{Entry, entries};
 
-/// A rate is precise enough after so many hits,
+/// Sampling stops after this many hits,
 const HITS: usize = 20;
-/// or after so many trials, if there were fewer hits.
+/// or after this many trials.
 const TRIALS: u64 = 2_000;
 const PRESENT_TRIALS: u64 = 5_000;
-/// The mark of trials that lost nothing, but ended with a replica out of sync.
+/// Prefix for trials that lost nothing but ended with a replica out of sync.
 const UNHEALED: &str = "not healed: ";
 
-/// The number of trials with the present behaviour, and the seeds that broke a promise.
+/// The number of trials without the bug, and the seeds that violated a guarantee.
 type Present = (u64, Vec<(u64, String)>);
 
 fn main() {
@@ -93,10 +93,10 @@ struct Hits {
     others: Vec<(u64, String)>,
 }
 
-/// Runs trials with the past behaviour, until there are enough hits.
+/// Runs trials with the historical bug until there are enough hits.
 fn hits(entry: &Entry, trials: u64) -> Hits {
     let mut hits = Hits { seeds: Vec::new(), run: 0, others: Vec::new() };
-    // Trials run in portions, so that their number depends on seeds alone.
+    // Fixed batches keep the number of trials independent of thread scheduling.
     while hits.run < trials && hits.seeds.len() < HITS {
         let seeds = hits.run..(hits.run + 100).min(trials);
         hits.run = seeds.end;
@@ -119,7 +119,7 @@ fn hits(entry: &Entry, trials: u64) -> Hits {
     hits
 }
 
-/// Returns the seeds that fail with the present behaviour, and how.
+/// Returns the seeds that fail without the historical bug, with the reason.
 fn anomalies(entry: &Entry, trials: u64) -> Vec<(u64, String)> {
     let found = Mutex::new(Vec::new());
     each((0..trials).collect(), entry, keep_the_present, |trial| {
@@ -150,7 +150,7 @@ fn each(seeds: Vec<u64>, entry: &Entry, change: fn(&mut Plan), done: impl Fn(&Tr
     sweep(&jobs, threads, Job::run, |_, trial| done(trial));
 }
 
-/// Returns the violations. A replica that did not return to the ISR is a separate problem, which no entry is about.
+/// Returns the violations that the plan does not expect.
 fn violated(trial: &Trial) -> impl Iterator<Item = (Guarantee, &Violation)> + '_ {
     let all = trial.judgements.iter().filter(|it| !it.met).filter_map(|judgement| {
         let Some(Verdict::Violated { violations }) = &judgement.verdict else { return None };

@@ -1,4 +1,4 @@
-//! The seeds to run, from the environment.
+//! Reads the seeds to run from the environment.
 
 use std::ops::RangeInclusive;
 

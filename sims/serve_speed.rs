@@ -1,9 +1,8 @@
-//! `cargo bench --bench serve`: the speed of `retrial serve` beside Apache Kafka, under the load of librdkafka's own
-//! generator.
+//! `cargo bench --bench serve`: the throughput of `retrial serve` and of Apache Kafka, measured with librdkafka's
+//! `rdkafka_performance`.
 //!
-//! Both run on this machine in one run, and each load runs on both in turn, so that the ratio is valid. Kafka's first
-//! rounds do not count, because Java compiles its code while it runs. Without Java and Maven `retrial serve` is measured
-//! alone.
+//! Each workload runs against both brokers in turn on the same machine, so their ratio is meaningful. The first rounds
+//! are discarded to let the JVM warm up. Without Java and Maven only `retrial serve` is measured.
 
 #![allow(clippy::disallowed_methods, reason = "processes and their settings, outside any trial")]
 
@@ -22,18 +21,18 @@ mod apache_kafka;
 
 use environment::{ToolPath, prepared, run, sources};
 
-/// The rounds that count; their median is printed.
+/// Number of measured rounds; their median is printed.
 const ROUNDS: usize = 5;
-/// The rounds before them.
+/// Number of warm-up rounds.
 const WARM_UP: usize = 3;
 
-/// A load, and the unit of its rate.
+/// A workload and the unit of its throughput.
 struct Load {
     name: &'static str,
     unit: &'static str,
-    /// Generators that run at once.
+    /// Number of concurrent load generators.
     clients: usize,
-    /// Records for each of them.
+    /// Number of records per generator.
     records: u32,
     /// Other arguments of the generator.
     args: &'static str,
@@ -84,7 +83,7 @@ const LOADS: [Load; 6] = [
     },
 ];
 
-/// A broker. Dropping it ends its process and removes its data.
+/// A running broker. Dropping it kills the process and removes its data.
 struct Broker {
     name: &'static str,
     address: String,
@@ -142,7 +141,7 @@ fn jars() -> ToolPath {
     })
 }
 
-/// Returns librdkafka's own generator of load, built from the source that its crate has.
+/// Builds `rdkafka_performance` from the source in the `rdkafka-sys` crate, and returns its path.
 fn generator() -> ToolPath {
     let manifest = sources().join("speed/generator.toml");
     let built = prepared("generator", &[&manifest], |directory| {
@@ -161,7 +160,7 @@ fn generator() -> ToolPath {
     Ok(built.join("vendor/rdkafka-sys/librdkafka/examples/rdkafka_performance"))
 }
 
-/// Returns the rate of all clients together.
+/// Returns the combined throughput of all generators.
 fn measure(generator: &Path, broker: &Broker, load: &Load) -> f64 {
     let started = Instant::now();
     let mut client = Command::new(generator);
@@ -176,7 +175,7 @@ fn measure(generator: &Path, broker: &Broker, load: &Load) -> f64 {
         rate(&said, load.unit).unwrap_or_else(|| panic!("{} on {}: {said}", load.name, broker.name))
     });
     let first = rates.fold(0.0, f64::max);
-    // A single client knows its own time, without its start.
+    // A single generator reports its own rate, which excludes its start-up.
     if load.clients == 1 { first } else { megabytes(load) / seconds }
 }
 
@@ -191,7 +190,7 @@ fn rate(said: &str, unit: &str) -> Option<f64> {
     words.get(at.checked_sub(1)?)?.parse().ok()
 }
 
-/// Starts this project's broker.
+/// Starts `retrial serve`.
 fn serve() -> Broker {
     let data = tempfile::tempdir().expect("a directory for temporary files");
     let process = Command::new(env!("CARGO_BIN_EXE_retrial"))
@@ -203,7 +202,7 @@ fn serve() -> Broker {
     let mut process = process.expect("the broker starts");
     let mut line = String::new();
     let output = process.stdout.take().expect("it is piped");
-    BufReader::new(output).read_line(&mut line).expect("the broker says where it is");
+    BufReader::new(output).read_line(&mut line).expect("the broker prints its address");
     let said: serde_json::Value = serde_json::from_str(&line).expect("a line of JSON");
     let address = said["listening"].as_str().expect("an address").to_owned();
     Broker { name: "retrial", address, process, _data: data }

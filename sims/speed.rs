@@ -1,6 +1,6 @@
-//! `cargo bench`: the cost of a trial in CPU seconds, which a busy machine affects less than wall time.
+//! `cargo bench --bench speed`: the cost of a trial in CPU time, which is less noisy than wall time on a busy machine.
 //!
-//! All figures come from one run, with one trial at a time, so their ratios are valid on any machine.
+//! All figures come from one run with one trial at a time, so they can be compared with each other.
 
 mod growth;
 mod standard;
@@ -14,10 +14,11 @@ use retrial::testbed::history::{Outcome, ProgramEvent};
 use retrial::testbed::trial::run_trial;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-/// Trials for warming up, then measured ones.
+/// Number of warm-up trials, and of measured ones.
 const WARM_UP: u64 = 3;
 const TRIALS: u64 = 60;
-/// Messages in the test of the bare network, each way. Its connections match the clients of the standard trial.
+/// Round trips in the baseline, an echo over the simulated network. It has as many connections as the standard trial
+/// has clients.
 const ECHOES: usize = 20_000;
 const CONNECTIONS: usize = 5;
 /// The approximate size of a produce request in the standard trial.
@@ -74,7 +75,7 @@ fn kept() -> Option<&'static str> {
     kept.lines().find_map(|line| line.strip_prefix("standard 1 "))
 }
 
-/// Returns the messages per CPU second of the bare simulated network.
+/// Returns the baseline: messages per CPU-second of an echo server on the simulated network.
 fn floor() -> f64 {
     let started = ProcessTime::now();
     let done = World::run(1, WorldOptions::default(), |world| async move {
@@ -112,10 +113,10 @@ async fn ask(env: Env) {
             let mut stream = stream.expect("the server listens");
             let mut frame = [7; FRAME];
             for _ in 0..ECHOES / CONNECTIONS {
-                stream.write_all(&frame).await.expect("the server lives");
-                stream.read_exact(&mut frame).await.expect("the server answers");
+                stream.write_all(&frame).await.expect("the server is running");
+                stream.read_exact(&mut frame).await.expect("the server responds");
             }
-            sender.send(()).await.expect("somebody waits");
+            sender.send(()).await.expect("the receiver is alive");
         };
         env.tasks.spawn("ask", Box::pin(ask));
     }

@@ -1,4 +1,4 @@
-//! The standard trial, which the benchmark runs and whose digest is stored.
+//! The standard trial: the workload of the `speed` benchmark, and one of the stored digests.
 
 use std::sync::Arc;
 

@@ -1,11 +1,10 @@
-//! Neither files nor folders of a crate import each other in a circle, so that each can be read after those that it
-//! imports.
+//! The files and directories of a crate have no import cycles, so each can be read after its dependencies.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Breach, Source, assert_none, source};
 
-/// The circles that are left, by their first file, and why.
+/// The permitted cycles, identified by their first file, each with its reason.
 const LEFT: [(&str, &str); 12] = [
     ("controller/elections", "`Controller` is one state machine in several files"),
     ("invariants/replicas/divergence", "`Partition` is one type in several files"),
@@ -14,17 +13,17 @@ const LEFT: [(&str, &str); 12] = [
     ("plan/action", "a plan is one type, whose parts name each other"),
     ("raft/candidate", "each role turns into the others"),
     ("scenario/check/clients", "the parts of a plan are checked against each other"),
-    ("sim/disk", "`World` is one machine room, and what is in it crashes with its machine"),
+    ("sim/disk", "`World` owns the machines, and their disks and sockets crash with them"),
     ("sim/disk/faults", "the same, by file"),
     ("trial/nemesis/act", "`Nemesis` is one type in several files"),
     ("trial/workload/consume", "a consumer has a handler, which follows its settings"),
     ("wire/consuming", "`Wire` is one reader in several files"),
 ];
 
-/// The names of a module from its crate's root: `quorum`, `handle`.
+/// The path of a module from its crate root, such as `["quorum", "handle"]`.
 type Module = Vec<String>;
 
-/// The imports of a file, and its exports under names of their own.
+/// The private imports of a file, and its re-exports by name.
 #[derive(Default)]
 struct Imports {
     private: Vec<Module>,
@@ -47,7 +46,7 @@ fn imports(file: &Source) -> Imports {
 struct Crate(BTreeMap<Module, Imports>);
 
 impl Crate {
-    /// Returns the module that defines what a path names, if it is one of this crate.
+    /// Returns the module that defines `path`, following up to `depth` re-exports; `None` if it is in another crate.
     fn resolve(&self, from: &Module, path: &[String], depth: usize) -> Option<Module> {
         let mut rest = path;
         let mut at = from.clone();
@@ -80,12 +79,12 @@ impl Crate {
         found.filter(|found| found != module).collect()
     }
 
-    /// Returns the imports of each file.
+    /// Returns the import graph between files.
     fn files(&self) -> Graph {
         self.0.keys().map(|module| (module.clone(), self.imported_by(module))).collect()
     }
 
-    /// Returns the imports of each folder at the top of the crate, and of each file beside them.
+    /// Returns the import graph between the top-level modules of the crate.
     fn rooms(&self) -> Graph {
         let mut rooms = Graph::new();
         for (module, imported) in self.files() {
@@ -98,10 +97,10 @@ impl Crate {
     }
 }
 
-/// The imports of each module.
+/// Maps each module to the modules that it imports.
 type Graph = BTreeMap<Module, BTreeSet<Module>>;
 
-/// Returns every circle, its modules in order.
+/// Returns the strongly connected components that contain a cycle, each with its modules sorted.
 fn circles(graph: &Graph) -> BTreeSet<Vec<Module>> {
     let reached: BTreeMap<&Module, BTreeSet<&Module>> =
         graph.keys().map(|module| (module, reached(graph, module))).collect();
@@ -116,7 +115,7 @@ fn circles(graph: &Graph) -> BTreeSet<Vec<Module>> {
     circles
 }
 
-/// Returns all modules that one imports, directly or through others.
+/// Returns the modules that `from` imports, directly or transitively.
 fn reached<'a>(graph: &'a Graph, from: &Module) -> BTreeSet<&'a Module> {
     let mut reached = BTreeSet::new();
     let mut open: Vec<&Module> = graph[from].iter().collect();
@@ -128,7 +127,7 @@ fn reached<'a>(graph: &'a Graph, from: &Module) -> BTreeSet<&'a Module> {
     reached
 }
 
-/// Groups the files of a folder by crate.
+/// Groups the files below a directory by crate.
 fn crates(sources: &[Source], folder: &str) -> BTreeMap<String, Crate> {
     let mut crates: BTreeMap<String, Crate> = BTreeMap::new();
     for file in sources.iter().filter(|file| !file.is_test()) {

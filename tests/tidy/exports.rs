@@ -1,10 +1,10 @@
-//! Each crate exports only items that others use, because the compiler finds dead code only among private items.
+//! Crates export only items that another crate uses, because the compiler detects dead code only among private items.
 
 use std::collections::BTreeSet;
 
 use super::{Breach, Source, assert_none, source};
 
-/// Returns the folder of each crate, and the name under which others import it.
+/// Returns the directory of each crate, and the name under which it is imported.
 fn crates(sources: &[Source]) -> Vec<(String, String)> {
     let folders = sources.iter().filter_map(|file| file.path.strip_suffix("/lib.rs"));
     let named = folders.filter(|folder| *folder != "src").map(|folder| {
@@ -14,8 +14,8 @@ fn crates(sources: &[Source]) -> Vec<(String, String)> {
     named.collect()
 }
 
-/// Returns the names that a module exports, and its public modules. Its own types are left out, because a signature may
-/// need them.
+/// Returns the names that a module exports, and its public submodules. Types defined in the module are skipped, because
+/// a public signature may need them.
 fn public_items(file: &Source) -> (Vec<String>, Vec<String>) {
     let exported = file.imports().into_iter().filter(|import| import.visibility == "pub");
     let mut names: Vec<_> = exported.map(|it| it.name).filter(|name| !name.is_empty()).collect();
@@ -68,7 +68,9 @@ fn unused_exports(sources: &[Source]) -> Vec<Breach> {
         others.retain(|(_, words)| words.contains(&name) || words.contains("retrial"));
         for (file, item) in exported(sources, &folder) {
             if !others.iter().any(|(_, words)| words.contains(&item)) {
-                breaches.push(file.breach(1, &format!("`{item}` is exported and nobody uses it")));
+                breaches.push(
+                    file.breach(1, &format!("`{item}` is exported, but no other crate uses it")),
+                );
             }
         }
     }

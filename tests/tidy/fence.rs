@@ -4,7 +4,7 @@
 
 use super::{Breach, Source, assert_none, everywhere};
 
-/// A name, the places where it is allowed, and its replacement.
+/// A banned name, the paths where it is allowed, and what to use instead.
 const FENCED: &[(&str, &[&str], &str)] = &[
     ("std::time::Instant", &["src/env/real", "src/cli"], "env::Instant"),
     ("SystemTime", &["src/env/real", "src/cli"], "env.clock.wall_time()"),
@@ -45,11 +45,11 @@ const FENCED: &[(&str, &[&str], &str)] = &[
     ("tokio::spawn", &["src/env/real"], "env.tasks"),
     ("tokio::runtime", &["src/env/real", "src/cli"], "env.tasks"),
     ("tokio::signal", &["src/env/real", "src/cli"], "cli"),
-    ("madsim::", &["src/sim"], "the seam; only sim/ names madsim"),
+    ("madsim::", &["src/sim"], "`env`; only sim/ may depend on madsim"),
     ("rand::rng()", &[], "env.rng.stream(name)"),
-    ("Uuid::new_v4", &[], "bytes drawn from env.rng"),
+    ("Uuid::new_v4", &[], "bytes from env.rng"),
     ("thread_rng", &[], "env.rng.stream(name)"),
-    // It wakes waiting tasks in an order of its own; tokio's other primitives wake them in the order of arrival.
+    // `watch` wakes its waiters in a random order; tokio's other primitives are FIFO.
     ("sync::watch", &["src/env/real", "src/cli"], "kafka::broker::runtime::signal"),
     ("watch::channel", &["src/env/real", "src/cli"], "kafka::broker::runtime::signal"),
 ];
@@ -70,7 +70,7 @@ fn rule(source: &Source) -> Vec<Breach> {
     breaches
 }
 
-/// `select!` without `biased;` draws from a process-wide counter.
+/// Without `biased;`, `select!` picks a branch with tokio's own random generator, which the seed does not control.
 fn select_rule(source: &Source) -> Vec<Breach> {
     if source.is_in("tests/tidy") {
         return Vec::new();
@@ -87,7 +87,7 @@ fn select_rule(source: &Source) -> Vec<Breach> {
     found.map(|index| source.breach(index + 1, "`select!` must begin with `biased;`")).collect()
 }
 
-/// State machines must not wait.
+/// The sans-I/O state machines must not contain `async` or `.await`.
 fn sans_io_rule(source: &Source) -> Vec<Breach> {
     let sans_io = [
         "src/kafka/controller",
@@ -114,7 +114,7 @@ fn sans_io_rule(source: &Source) -> Vec<Breach> {
     let code =
         source.lines_outside_tests().filter(|(_, line)| !line.trim_start().starts_with("//"));
     let found = code.filter(|(_, line)| waits(line));
-    found.map(|(number, _)| source.breach(number, "a sans-io module never waits")).collect()
+    found.map(|(number, _)| source.breach(number, "a sans-I/O module must not be async")).collect()
 }
 
 #[test]

@@ -1,9 +1,9 @@
-//! One file per served API, which opens with the API's name and the versions it reads.
+//! Each served API has one handler file, whose first line states the API and the versions that it accepts.
 
 use super::{Breach, Source, assert_none, source};
 
 const FOLDER: &str = "src/kafka/broker/api/";
-/// Files of the folder that are no handlers.
+/// Files in that directory that are not handlers.
 const OTHERS: [&str; 11] = [
     "mod",
     "call",
@@ -30,7 +30,7 @@ fn file_name(api: &str) -> String {
     name
 }
 
-/// The text between the two, at their first place.
+/// Returns the text between the first `start` and the next `end`.
 fn between<'a>(text: &'a str, start: &str, end: &str) -> Option<&'a str> {
     let rest = text.split_once(start)?.1;
     Some(rest.split_once(end)?.0.trim())
@@ -40,7 +40,7 @@ fn handler_rule(source: &Source) -> Vec<Breach> {
     let name = source.path.trim_start_matches(FOLDER).trim_end_matches(".rs");
     let opening = between(&source.text, "//! ", ":").unwrap_or_default();
     let Some((api, versions)) = opening.split_once(", ") else {
-        return vec![source.breach(1, "a handler opens with its API and versions")];
+        return vec![source.breach(1, "a handler's first line must state its API and versions")];
     };
     let min = between(&source.text, "VersionRange { min: ", ",").unwrap_or_default();
     let max = between(&source.text, ", max: ", " }").unwrap_or_default();
@@ -48,10 +48,10 @@ fn handler_rule(source: &Source) -> Vec<Breach> {
     let mut breaches = Vec::new();
     if file_name(api) != name {
         breaches
-            .push(source.breach(1, &format!("the handler of {api} lies in {}", file_name(api))));
+            .push(source.breach(1, &format!("the handler of {api} belongs in {}", file_name(api))));
     }
     if versions != range {
-        breaches.push(source.breach(1, &format!("says versions {versions}, reads {range}")));
+        breaches.push(source.breach(1, &format!("documents versions {versions}, accepts {range}")));
     }
     breaches
 }

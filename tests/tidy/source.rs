@@ -9,14 +9,14 @@ pub struct Source {
     pub text: String,
 }
 
-/// A name that a `use` brings into a file. All files are formatted, so an item's place in its line tells it apart from
-/// those of other modules in the file.
+/// A name imported by a top-level `use`. The sources are formatted, so indentation distinguishes these from the imports
+/// of inline modules.
 pub struct Import {
     /// `pub`, `pub(crate)`, or nothing.
     pub visibility: String,
     /// The name in this file; empty for `*`.
     pub name: String,
-    /// The path from the `use` on: `crate`, `quorum`, `Task`.
+    /// The segments of the imported path, such as `["crate", "quorum", "Task"]`.
     pub path: Vec<String>,
 }
 
@@ -25,7 +25,7 @@ impl Source {
         Source { path: path.into(), text: text.into() }
     }
 
-    /// Returns what the file itself imports, without the modules in it.
+    /// Returns the top-level imports, without those of inline modules.
     pub fn imports(&self) -> Vec<Import> {
         let mut imports = Vec::new();
         let mut lines = self.text.lines();
@@ -47,7 +47,7 @@ impl Source {
         imports
     }
 
-    /// True if the file is in that folder, or is that file.
+    /// True if the file is below that directory, or is that file (given without `.rs`).
     pub fn is_in(&self, place: &str) -> bool {
         self.path
             .strip_prefix(place)
@@ -98,7 +98,7 @@ fn leaves(tree: &str, above: &[&str], found: &mut Vec<(String, Vec<String>)>) {
     found.push((name.to_owned(), path.into_iter().map(str::to_owned).collect()));
 }
 
-/// Splits a group at the commas that are outside of inner groups.
+/// Splits a `{..}` group at its top-level commas.
 fn parts(group: &str) -> impl Iterator<Item = &str> {
     let mut depth = 0;
     let is_end = move |letter| {

@@ -1,6 +1,9 @@
-//! `cargo bench --bench museum`: runs the lines of `scenarios/historical/README.md` that show a bug in a release of Apache
-//! Kafka, and each again in the release that mended it. It needs Java and Maven, which brings six releases.
-#![allow(clippy::disallowed_methods, reason = "a real page, and real processes")]
+//! `cargo bench --bench historical-releases`: reproduces bugs in the releases of Apache Kafka that had them, and checks
+//! that they are gone in the releases that fixed them.
+//!
+//! The commands come from the table in `scenarios/historical/README.md`. Needs Java and Maven, which downloads the
+//! releases.
+#![allow(clippy::disallowed_methods, reason = "reads a real file and starts real processes")]
 
 use std::{
     fs, io,
@@ -20,11 +23,11 @@ fn main() -> io::Result<ExitCode> {
         results.push(is_as_expected(shown)?);
         results.push(is_as_expected(&format!("{run} {mended}"))?);
     }
-    assert!(!results.is_empty(), "the page has no such lines");
+    assert!(!results.is_empty(), "the table has no commands");
     Ok(if results.contains(&false) { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
-/// The file expects the violation with its cause, and its variant expects none.
+/// Runs `retrial`. The scenario expects the violation with its cause, and its variant expects none.
 fn is_as_expected(arguments: &str) -> io::Result<bool> {
     let mut command = Command::new(env!("CARGO_BIN_EXE_retrial"));
     let output = command.args(arguments.split(' ')).current_dir(ROOT).output()?;
