@@ -88,7 +88,7 @@ fn a_service_that_rejects_a_call_has_done_no_work() {
 #[test]
 #[ignore = "needs Python"]
 fn a_lost_answer_is_told_after_the_work() {
-    let trial = run(&["services.payments.loses-answers=1.0"], 1);
+    let trial = run(&["services.payments.loses-responses=1.0"], 1);
     let told = told(&trial);
     assert_eq!(told[..2], ["POST /charges, done", "payments did not answer its call"]);
     let end = told.last().unwrap();

@@ -15,7 +15,7 @@ pub struct Bug {
     #[serde(skip)]
     pub name: String,
     /// One sentence: which component does what wrongly.
-    pub story: String,
+    pub description: String,
     /// The source file, from `src/kafka` on.
     pub file: String,
     /// A text that the file has once. `right` is then the first such text behind its start.

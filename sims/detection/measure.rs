@@ -158,7 +158,7 @@ impl Bench {
 
     /// Shrinks the first find, and tells on standard error how each can be repeated.
     fn row(&self, name: &str, bug: Option<&Bug>, search: Search) -> Row {
-        let story = bug.map(|bug| format!(". {}", bug.story)).unwrap_or_default();
+        let story = bug.map(|bug| format!(". {}", bug.description)).unwrap_or_default();
         let bug = bug.map(|bug| bug.name.as_str());
         let switch = bug.map(|bug| format!("RETRIAL_PLANTED={bug} ")).unwrap_or_default();
         let mut told =

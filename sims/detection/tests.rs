@@ -9,7 +9,7 @@ use crate::search::{Hit, Search};
 use crate::table::{HEAD, Row};
 
 fn bug(table: &str) -> Bug {
-    let bug = toml::from_str(&format!("story = \"\"\nfile = \"f.rs\"\n{table}")).unwrap();
+    let bug = toml::from_str(&format!("description = \"\"\nfile = \"f.rs\"\n{table}")).unwrap();
     Bug { name: "it".into(), ..bug }
 }
 

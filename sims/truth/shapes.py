@@ -70,13 +70,13 @@ BROKERS = ["b1", "b2", "b3"]
 FLAKY = {"fails": 0.15}
 # The responses of all brokers are lost for a while, after they have appended a record.
 LOST_RESPONSES = [
-    {"id": "lost", "when": "appended", "of": "orders", "count": 10, "do": "sever",
+    {"id": "lost", "when": "appended", "of": "orders", "count": 10, "do": "network-partition",
      "links": [f"{broker} -> shop" for broker in BROKERS], "for": "3s"},
     {"after": "lost", "wait": "2500ms", "do": "reset", "links": [f"shop <-> {broker}" for broker in BROKERS]},
 ]
 # A leader is cut off from its followers, and then crashes.
 LOST_LEADER = [
-    {"id": "cut", "when": "appended", "of": "orders", "count": 10, "do": "sever", "links": ["b1 <-> b2", "b1 <-> b3"], "for": "2s"},
+    {"id": "cut", "when": "appended", "of": "orders", "count": 10, "do": "network-partition", "links": ["b1 <-> b2", "b1 <-> b3"], "for": "2s"},
     {"id": "crash", "after": "cut", "wait": "1900ms", "do": "crash", "node": "b1"},
     {"after": "crash", "wait": "15s", "do": "restart", "node": "b1"},
 ]
@@ -86,7 +86,7 @@ SHAPES = [
     Shape("batch-line", LOST, go("batch-line"), [Effect("line", "stored [{records}]")], NUMERIC, idle="2m"),
     Shape("batch-call", LOST, go("batch-call"), [POSTED], UUID, service=FLAKY),
     Shape("http-retry", DUPLICATED, go("http-retry"), [POSTED], NUMERIC,
-          service={"fails": 0.1, "loses-answers": 0.05, "idempotency-key": "X-Request-Id"}),
+          service={"fails": 0.1, "loses-responses": 0.05, "idempotency-key": "X-Request-Id"}),
     Shape("transactions", DUPLICATED, go("transactions"), [INVOICED], UUID),
     Shape("topic-ack", LOST, go("topic-ack"), [INVOICED]),
     Shape("dead-letter", LOST, go("dead-letter"), [CHARGED, Effect("topic", "orders-dlq", alternative=True)]),
@@ -139,14 +139,14 @@ def scenario(shape):
             ("[[step]]", {"id": "busy", "when": "processed", "of": "billing", "count": 12, "do": "note", "say": "12 orders are done"}),
             *(("[[step]]", {"after": "busy", "wait": wait, "do": action, "node": member})
               for wait, action in [("350ms", "crash"), ("1s", "restart")] for member in members),
-            ("[chaos]", {"faults": ["crash", "crash", "pause", "sever"], "nodes": members * (6 // shape.members) + BROKERS,
+            ("[chaos]", {"faults": ["crash", "crash", "pause", "network-partition"], "nodes": members * (6 // shape.members) + BROKERS,
                          "from": "4s", "every": "1s..3s", "for": "200ms..8s", "until": "30s"}),
         ]
     else:
-        tables.append(("[chaos]", {"faults": ["crash", "pause", "sever"], "nodes": BROKERS,
+        tables.append(("[chaos]", {"faults": ["crash", "pause", "network-partition"], "nodes": BROKERS,
                                    "from": "6s", "every": "500ms..2s", "for": "200ms..5s", "until": "20s"}))
     if POSTED in shape.effects:
-        tables.append(("[services.payments]", {"takes": "100ms..300ms", **shape.service}))
+        tables.append(("[services.payments]", {"latency": "100ms..300ms", **shape.service}))
     claims = [{"guarantee": name, "of": subject, "verdict": "holds"} for name, subject in shape.claims()]
     tables += [("[[expect]]", claim) for claim in claims]
     tables.append(("[[variant]]", {"id": "bug", f"set.{buggy}.env.BUG": "yes"}))

@@ -140,7 +140,7 @@ pub(super) struct Hunt {
     #[arg(long)]
     pub go_on: bool,
 
-    /// Override a value of each plan: behaviour.truncation=high-watermark
+    /// Override a value of each plan: historical-bugs.truncation=high-watermark
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub overrides: Vec<String>,
 

@@ -24,7 +24,7 @@ const TO_ENGLISH: OtherLanguage = OtherLanguage { name: "English", folder: "../"
 
 #[allow(clippy::disallowed_methods, reason = "the user's folder, outside any trial")]
 pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
-    let lessons = match scenarios::load(&args.lessons, &[])? {
+    let lessons = match scenarios::load(&args.lessons, &[], streams)? {
         Ok(lessons) => lessons,
         Err(problems) => {
             scenarios::complain(&problems, streams)?;

@@ -11,7 +11,7 @@ use retrial_env::Lock;
 use retrial_hunt::Ground;
 use retrial_plan::Plan;
 use retrial_report::{BASE, Disagreement, Scope, disagreements};
-use retrial_scenario::to_toml;
+use retrial_scenario::{NameKind, Renamed, to_toml};
 use retrial_trial::{Job, run_trial};
 use retrial_types::SortedMap;
 
@@ -46,7 +46,7 @@ struct Table<'s, 'io> {
 pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<Exit> {
     let (paths, campaigns): (Vec<_>, Vec<_>) =
         args.paths.iter().cloned().partition(|it| it.exists());
-    let loaded = match scenarios::load(&paths, &[])? {
+    let loaded = match scenarios::load(&paths, &[], streams)? {
         Ok(loaded) => loaded,
         Err(problems) => {
             scenarios::complain(&problems, streams)?;
@@ -54,6 +54,8 @@ pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<E
         }
     };
     let mut pairs = written(args, &loaded)?;
+    let names = campaigns.iter().filter_map(|name| name.to_str());
+    scenarios::warn(names.filter_map(|name| Renamed::find(NameKind::Campaign, name)), streams)?;
     pairs.extend(drawn(args, &campaigns)?);
     if pairs.len() > MOST_TRIALS {
         bail!("these are too many trials for one comparison: at most {MOST_TRIALS} are allowed");
@@ -149,7 +151,7 @@ fn write_drawn(pairs: &[Pair], folder: &Path) -> anyhow::Result<()> {
 /// Returns why the plan would not be the same on Apache Kafka.
 fn why_not(plan: &Plan) -> Option<String> {
     if plan.has_past_brokers() {
-        return Some("Apache Kafka cannot switch the [behaviour] of its brokers".to_owned());
+        return Some("Apache Kafka cannot switch the [historical-bugs] of its brokers".to_owned());
     }
     plan.obstacles().into_iter().next().map(|obstacle| obstacle.why)
 }

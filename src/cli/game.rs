@@ -31,6 +31,7 @@ pub(super) fn play(file: &Path, streams: &mut Streams) -> anyhow::Result<Exit> {
             return Ok(Exit::BadInput);
         }
     };
+    scenarios::warn(&scenario.warnings, streams)?;
     let game = scenario.game.context("the file is no game: it has no [game]")?;
     let seeds = scenario.seeds.clone();
     streams.print(&format!(

@@ -10,6 +10,7 @@ use anyhow::{Context, bail};
 use retrial_campaign::{campaigns, entries, wide_campaigns};
 use retrial_hunt::{Anomaly, FoundAnomaly, Ground, Hunt, Shrunk, Summary};
 use retrial_report::quoted;
+use retrial_scenario::{NameKind, Renamed, Warning};
 use tokio::signal::unix::SignalKind;
 
 use super::{
@@ -40,7 +41,7 @@ pub(super) fn hunt(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<E
         return tell(&journal, args, streams);
     }
     let hunt = Hunt {
-        grounds: grounds(args)?,
+        grounds: grounds(args, streams)?,
         seeds: args.seeds.as_ref().map_or(0..=u64::MAX, |seeds| seeds.0.clone()),
         shard: args.shard,
         variations: args.variations,
@@ -76,7 +77,7 @@ fn list() -> String {
     text
 }
 
-fn grounds(args: &args::Hunt) -> anyhow::Result<Vec<Ground>> {
+fn grounds(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Vec<Ground>> {
     let mut of_files = args.overrides.clone();
     of_files.extend(args.kafka.as_deref().map(run::prepare_release).transpose()?);
     let mut names: Vec<&str> = args.grounds.iter().map(String::as_str).collect();
@@ -85,15 +86,22 @@ fn grounds(args: &args::Hunt) -> anyhow::Result<Vec<Ground>> {
     }
     let mut grounds: Vec<Ground> = Vec::new();
     for name in names {
-        if grounds.iter().any(|known| known.name == name) {
-            bail!("`{name}` is named twice");
-        }
-        grounds.push(if Path::new(name).is_file() {
-            let plan = scenarios::load_plan(Path::new(name), &of_files, args.variant.as_deref())?;
+        let ground = if Path::new(name).is_file() {
+            let plan =
+                scenarios::load_plan(Path::new(name), &of_files, args.variant.as_deref(), streams)?;
             Ground::of_file(name, plan)
         } else {
+            scenarios::warn(Renamed::find(NameKind::Campaign, name), streams)?;
             Ground::named(name, &args.overrides).map_err(anyhow::Error::msg)?.on(args.kafka.clone())
-        });
+        };
+        if grounds.iter().any(|known| known.name == ground.name) {
+            bail!("`{}` is named twice", ground.name);
+        }
+        grounds.push(ground);
+    }
+    // Loading a file has already reported the overrides.
+    if grounds.iter().all(|ground| ground.written().is_none()) {
+        scenarios::warn(Warning::of_overrides(&args.overrides), streams)?;
     }
     Ok(grounds)
 }

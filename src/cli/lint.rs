@@ -3,7 +3,7 @@
 use super::{args::Lint, exit::Exit, scenarios, streams::Streams};
 
 pub(super) fn lint(args: &Lint, streams: &mut Streams) -> anyhow::Result<Exit> {
-    match scenarios::load(&args.paths, &[])? {
+    match scenarios::load(&args.paths, &[], streams)? {
         Ok(loaded) => {
             let variants: usize = loaded.iter().map(|one| one.scenario.variants.len()).sum();
             let files = loaded.len();

@@ -43,6 +43,7 @@ pub(super) fn play(args: &Play, streams: &mut Streams) -> anyhow::Result<Exit> {
         game: None,
     };
     let first = desk.load(&desk.first).ok();
+    scenarios::warn(first.iter().flat_map(|scenario| &scenario.warnings), streams)?;
     desk.game = first.as_ref().and_then(|scenario| scenario.game);
     // A browser that is slow to read one answer still gets the next.
     std::thread::scope(|scope| {

@@ -22,7 +22,7 @@ pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
         overrides.push("run.real-time=true".to_owned());
     }
     overrides.extend(args.kafka.as_deref().map(prepare_release).transpose()?);
-    let loaded = match scenarios::load(&args.paths, &overrides)? {
+    let loaded = match scenarios::load(&args.paths, &overrides, streams)? {
         Ok(loaded) => loaded,
         Err(problems) => {
             if args.json {
@@ -36,7 +36,7 @@ pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
     };
     let cases = select(&loaded, &args.variant, args.seeds.as_ref(), args.seed)?;
     if args.kafka.is_some() && cases.iter().any(|case| case.plan.has_past_brokers()) {
-        streams.complain("note: [behaviour] changes only simulated clients. Apache Kafka does what its release does\n")?;
+        streams.complain("note: [historical-bugs] changes only simulated clients. Apache Kafka does what its release does\n")?;
     }
     let one_file = args.paths.len() == 1 && args.paths[0].is_file();
     let tells = one_file && args.seeds.is_none() && !args.json;

@@ -2,7 +2,7 @@
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::{fs, sync::Arc};
+use std::{collections::BTreeSet, fmt::Display, fs, sync::Arc};
 
 use anyhow::{Context, anyhow, bail};
 use retrial_plan::Plan;
@@ -97,6 +97,7 @@ pub(super) fn load_one(
 pub(super) fn load(
     paths: &[PathBuf],
     overrides: &[String],
+    streams: &mut Streams,
 ) -> anyhow::Result<Result<Vec<Loaded>, Vec<Problems>>> {
     let mut loaded = Vec::new();
     let mut problems = Vec::new();
@@ -111,6 +112,7 @@ pub(super) fn load(
             Err(found) => problems.push(found),
         }
     }
+    warn(loaded.iter().flat_map(|one| &one.scenario.warnings), streams)?;
     Ok(if problems.is_empty() { Ok(loaded) } else { Err(problems) })
 }
 
@@ -118,6 +120,21 @@ pub(super) fn load(
 pub(super) fn complain(problems: &[Problems], streams: &mut Streams) -> io::Result<()> {
     let texts: Vec<String> = problems.iter().map(Problems::coloured).collect();
     streams.complain(&texts.join("\n"))
+}
+
+/// Prints warnings about deprecated spellings to standard error. One that repeats, as that of a `--set` does for every
+/// file, is printed once.
+pub(super) fn warn(
+    warnings: impl IntoIterator<Item = impl Display>,
+    streams: &mut Streams,
+) -> io::Result<()> {
+    let mut printed = BTreeSet::new();
+    for line in warnings.into_iter().map(|warning| format!("warning: {warning}\n")) {
+        if printed.insert(line.clone()) {
+            streams.complain(&line)?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns the plan of a variant, or of the scenario itself.
@@ -135,8 +152,10 @@ pub(super) fn load_plan(
     file: &Path,
     overrides: &[String],
     variant: Option<&str>,
+    streams: &mut Streams,
 ) -> anyhow::Result<Arc<Plan>> {
     let scenario = load_one(file, overrides)?.map_err(|problems| anyhow!("\n{problems}"))?;
+    warn(&scenario.warnings, streams)?;
     plan_of(&scenario, variant).cloned()
 }
 

@@ -6,6 +6,7 @@ use anyhow::bail;
 use retrial_checker::Trial;
 use retrial_hunt::{Anomaly, Curve, Find, Shrunk, finds};
 use retrial_report::{quoted, sentence};
+use retrial_scenario::{NameKind, Renamed};
 use retrial_trial::Job;
 
 use super::{
@@ -21,8 +22,8 @@ use super::{
 const BAR: u64 = 20;
 
 /// Runs the trial that the command line names, and returns its first anomaly.
-fn failing(args: &Failing) -> anyhow::Result<(Job, Trial, Find)> {
-    let plan = scenarios::load_plan(&args.file, &args.overrides, args.variant.as_deref())?;
+fn failing(args: &Failing, streams: &mut Streams) -> anyhow::Result<(Job, Trial, Find)> {
+    let plan = scenarios::load_plan(&args.file, &args.overrides, args.variant.as_deref(), streams)?;
     if !plan.is_repeatable() {
         bail!(
             "this needs trials that can be repeated: without real time, and without a real server"
@@ -31,9 +32,12 @@ fn failing(args: &Failing) -> anyhow::Result<(Job, Trial, Find)> {
     let job = Job { seed: args.seed.unwrap_or(plan.run.seed), plan, variant: None };
     let trial = job.run();
     let mut finds = finds(&trial);
-    if let Some(wanted) = &args.guarantee {
+    if let Some(wanted) = args.guarantee.as_deref() {
+        let renamed = Renamed::find(NameKind::Guarantee, wanted);
+        scenarios::warn(renamed, streams)?;
+        let wanted = renamed.map_or(wanted, |renamed| renamed.new);
         finds.retain(
-            |find| matches!(find.anomaly, Anomaly::Violated(it, _) if it.to_string() == *wanted),
+            |find| matches!(find.anomaly, Anomaly::Violated(it, _) if it.to_string() == wanted),
         );
     }
     let Some(find) = finds.into_iter().next() else {
@@ -48,7 +52,7 @@ fn failing(args: &Failing) -> anyhow::Result<(Job, Trial, Find)> {
 
 pub(super) fn shrink(args: &Shrink, streams: &mut Streams) -> anyhow::Result<Exit> {
     let Failing { file, jobs, json, .. } = &args.failing;
-    let (job, trial, find) = failing(&args.failing)?;
+    let (job, trial, find) = failing(&args.failing, streams)?;
     let beside = file.with_file_name(format!("{}-shrunk.scenario.toml", scenarios::name(file)));
     let out = args.out.as_ref().unwrap_or(&beside);
     if job.plan.has_programs() && out.parent() != file.parent() {
@@ -109,7 +113,7 @@ pub(super) fn sizes(trial: &Trial) -> String {
 }
 
 pub(super) fn futures(args: &Futures, streams: &mut Streams) -> anyhow::Result<Exit> {
-    let (job, trial, find) = failing(&args.failing)?;
+    let (job, trial, find) = failing(&args.failing, streams)?;
     let mut line = LiveLine::new(streams);
     let curve =
         retrial_hunt::futures(&job, &find, args.count, threads(args.failing.jobs), |at, failed| {

@@ -58,7 +58,7 @@ impl Behaviour {
             kafka = "4.1"
             [run]
             seed = 1
-            end = "quiet"
+            end = "quiescent"
             limit = "10m"
             [cluster]
             brokers = 1

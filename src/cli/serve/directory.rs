@@ -22,7 +22,7 @@ impl Nodes {
     pub(crate) fn new(brokers: u16, apart: u16) -> Self {
         let controllers = match apart {
             0 => Controllers::usual(brokers.into()),
-            apart => Controllers::Apart(apart.into()),
+            apart => Controllers::Dedicated(apart.into()),
         };
         Nodes { brokers, controllers }
     }
@@ -30,7 +30,7 @@ impl Nodes {
     /// Returns the ids: brokers first.
     pub(crate) fn ids(self) -> impl Iterator<Item = BrokerId> {
         let brokers = (1..=i32::from(self.brokers)).map(BrokerId);
-        let apart = matches!(self.controllers, Controllers::Apart(_));
+        let apart = matches!(self.controllers, Controllers::Dedicated(_));
         brokers.chain(self.controllers.ids().filter(move |_| apart))
     }
 
@@ -67,7 +67,7 @@ pub(super) fn nodes(
     }
     let held = held(data).with_context(|| format!("failed to list {}", data.display()))?;
     let apart = match held.controllers {
-        Controllers::Apart(apart) => apart as u16,
+        Controllers::Dedicated(apart) => apart as u16,
         Controllers::Combined(_) => 0,
     };
     if held.brokers == 0 {

@@ -68,7 +68,10 @@ fn a_hunt_without_anything_to_run_is_wrong_usage() {
     let wrong: [(&[&str], &str); 3] = [
         (&["hunt", "replicaton"], "did you mean `replication`?"),
         (&["hunt", "producers", "--seeds", "1", "--shard", "0/2"], "no seed has run"),
-        (&["hunt", "producers", "--set", "behaviour.nothing=1"], "does not fit the plan of seed 0"),
+        (
+            &["hunt", "producers", "--set", "historical-bugs.nothing=1"],
+            "does not fit the plan of seed 0",
+        ),
     ];
     for (args, expected) in wrong {
         let (exit, _, err) = retrial(args);

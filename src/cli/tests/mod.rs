@@ -5,3 +5,4 @@ mod bad_input;
 mod commands;
 mod exits;
 mod hunts;
+mod renamed;

@@ -25,7 +25,7 @@ pub(super) fn blank(title: &str, cluster: ClusterPlan, end_ms: u64, latency_ms: 
             loss: 0.0,
         },
         cluster,
-        behaviour: Default::default(),
+        historical_bugs: Default::default(),
         topics: IndexMap::new(),
         producers: IndexMap::new(),
         groups: IndexMap::new(),
@@ -50,5 +50,5 @@ pub(super) fn topic(partitions: u32, replication_factor: u32) -> TopicPlan {
 
 /// Chooses a behaviour of another release.
 pub(super) fn set(plan: &mut Plan, key: &str, value: &str) {
-    plan.behaviour.set(key, value).expect("the list knows it");
+    plan.historical_bugs.set(key, value).expect("the list knows it");
 }

@@ -50,43 +50,43 @@ macro_rules! campaigns {
 
 campaigns! {
     CRASHES "replication-small"
-        "nothing acknowledged is lost and replicas agree, whatever crashes, moves or is cut off"
+        "acknowledged records survive and replicas agree, under crashes, reassignments and network partitions"
         Setting::Crashes, None, MOVES;
-    CRASHES_DEAF "replication-deaf-follower"
-        "the same with a follower that the controller cannot reach while leaders change"
+    CRASHES_DEAF "replication-isolated-follower"
+        "acknowledged records survive and replicas agree, while a follower is cut off from the controller during leader changes"
         Setting::Crashes, Some(Nemesis::DeafFollower), MOVES;
     CRASHES_ELECTED "replication-elected"
-        "the same with leaders that crash soon after their election, before their followers get an answer"
+        "acknowledged records survive and replicas agree, while new leaders crash before they respond to their followers"
         Setting::Crashes, Some(Nemesis::Elected), MOVES;
-    CRASHES_ISR_ANSWER "replication-isr-answer"
-        "the same with crashes while the answer to an ISR change is held up"
+    CRASHES_ISR_ANSWER "replication-isr-response"
+        "acknowledged records survive and replicas agree, under crashes while an AlterPartition response is delayed"
         Setting::Crashes, Some(Nemesis::IsrChangeAnswer), MOVES;
     CRASHES_ISR_REQUEST "replication-isr-request"
-        "the same with a follower that loses its disk while an ISR change is held up, and no other crashes"
+        "acknowledged records survive and replicas agree, when a follower loses its disk while an AlterPartition request is delayed"
         Setting::Links, Some(Nemesis::IsrChangeRequest), WIPED;
     ONE_POWER_LOSS "disks"
-        "nothing acknowledged is lost when one broker loses power, whatever moves or is cut off"
+        "acknowledged records survive the power loss of one broker, together with reassignments and network partitions"
         Setting::OnePowerLoss, None, POWER;
     POWER_LOSS_OF_ALL "disks-all"
-        "with a sync per record nothing acknowledged is lost even when all brokers lose power"
+        "with an fsync per record, acknowledged records survive the power loss of all brokers"
         Setting::PowerLossOfAll, None, POWER;
-    BEYOND "disks-beyond"
-        "replicas and controllers agree on what is left when all brokers lose power and nothing was synced"
+    BEYOND "disks-unsynced"
+        "replicas and controllers agree on what remains after all brokers lose power with nothing synced"
         Setting::Beyond, None, POWER;
     SYNCED_TRUNCATED "disks-truncated"
-        "with a sync per record nothing is lost by a follower that loses power when it has cut its log"
+        "with an fsync per record, nothing is lost when a follower loses power just after truncating its log"
         Setting::Synced, Some(Nemesis::Truncated), CUT_IN_THE_DARK;
     QUORUM "quorum"
-        "no committed metadata is lost, whatever crashes or loses power"
+        "no committed metadata is lost, under crashes and power losses"
         Setting::Quorum { voters: 3 }, None, CONTROLLERS;
     QUORUM_5 "quorum-figure-8"
-        "no committed metadata is lost by five voters of which one after the other crashes when it was elected"
+        "no committed metadata is lost when five voters crash in turn after their election (figure 8 of the Raft paper)"
         Setting::Quorum { voters: 5 }, Some(Nemesis::Figure8), CONTROLLERS;
     PRODUCERS "producers"
-        "one send is one record, in the order of sends, whatever happens to connections and leaders"
+        "each send is appended once and in order, under connection faults and leader changes"
         Setting::Producers, None, SENDS;
     NEW_PARTITIONS "new-partitions"
-        "the first record sent to a new partition is the first in it, however late its leader learns of it"
+        "the first record sent to a new partition is appended first, however late the leader learns of the partition"
         Setting::NewPartitions, None, &[BatchRetried, AppendRejected];
 }
 

@@ -18,7 +18,7 @@ const AFTER_A_REWIND: [Guarantee; 7] = [
     Guarantee::LagDrains,
     Guarantee::GroupSettles,
     Guarantee::OneOwner,
-    Guarantee::OneHolder,
+    Guarantee::OneLockHolder,
 ];
 
 /// Adds chores to the plan. `chosen` has its topics as the campaign chose them.

@@ -90,7 +90,7 @@ pub(super) fn claims(plan: &Plan, doomed: &[&str]) -> Vec<Expectation> {
             }
         }
         for guarantee in
-            [Guarantee::MonotonePolls, Guarantee::OneOwner, Guarantee::PositionsFollowCommits]
+            [Guarantee::MonotonicPolls, Guarantee::OneOwner, Guarantee::PositionsFollowCommits]
         {
             claims.push((guarantee, name));
         }

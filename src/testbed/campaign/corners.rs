@@ -24,7 +24,7 @@ use super::{
 /// Two producers with long transactions, on small segments that may be compacted, read in small fetches.
 pub const CROWDED_TRANSACTIONS: Campaign = Campaign {
     name: "transactions-crowded",
-    claim: "transactions stay whole and isolated while they overlap, batches are split, and logs are rolled and compacted",
+    claim: "transactions stay atomic and isolated, while they overlap, batches are split, and logs are rolled and compacted",
     strategy: || varied(crowded()),
     must_reach: &[
         TransactionsOverlapped,
@@ -37,8 +37,8 @@ pub const CROWDED_TRANSACTIONS: Campaign = Campaign {
 
 /// The plans of `upkeep`, with brokers that crash.
 pub const UPKEEP_WITH_CRASHES: Campaign = Campaign {
-    name: "upkeep-crashes",
-    claim: "clients keep their guarantees while topics are made again and compacted behind the back of a broker that is down",
+    name: "maintenance-crashes",
+    claim: "clients keep their guarantees, while topics are recreated and compacted during a broker outage",
     strategy: || varied(upkeep_with_crashes()),
     must_reach: &[TopicDeletedWhileDown, Compacted, LeaderMoved],
 };
@@ -46,7 +46,7 @@ pub const UPKEEP_WITH_CRASHES: Campaign = Campaign {
 /// The plans of `replication`, with elections that lose records.
 pub const UNCLEAN: Campaign = Campaign {
     name: "replication-unclean",
-    claim: "replicas agree and groups go on after unclean elections have cut logs below their positions",
+    claim: "replicas agree and groups make progress after unclean elections truncate logs below their positions",
     strategy: || varied(unclean()),
     must_reach: &[LeaderMoved, Diverged, ReplicaTruncated],
 };

@@ -16,7 +16,7 @@ use super::{claims::claims, draw::Campaign};
 /// Clients with safe settings on brokers without replication.
 pub const DELIVERY: Campaign = Campaign {
     name: "delivery",
-    claim: "safe settings keep their delivery guarantees under crashes, power losses, pauses and a bad network",
+    claim: "safe settings keep their delivery guarantees, under crashes, power losses, pauses and network faults",
     strategy: || varied(plans()),
     must_reach: &[
         CoverageGoal::MemberKilledBetweenProcessingAndCommit,

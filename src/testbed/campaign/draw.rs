@@ -30,7 +30,7 @@ impl Campaign {
         let mut plan = tree.current();
         plan.name = format!("{}-{seed}", self.name);
         plan.run.seed = seed;
-        plan.expectations.insert(0, holds(Guarantee::ProtocolKept, "cluster"));
+        plan.expectations.insert(0, holds(Guarantee::ProtocolConformance, "cluster"));
         Arc::new(plan)
     }
 }

@@ -133,7 +133,7 @@ pub(super) fn reset(links: Links) -> Drawn {
 }
 
 pub(super) fn sever((links, lasts): (Links, Span)) -> Drawn {
-    Drawn::Once(Action::Sever { links, lasts: Some(lasts) })
+    Drawn::Once(Action::NetworkPartition { links, lasts: Some(lasts) })
 }
 
 pub(super) fn hold((links, lasts): (Links, Span)) -> Drawn {

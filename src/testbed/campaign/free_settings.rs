@@ -322,7 +322,7 @@ pub(super) fn is_deleted(plan: &Plan, topic: &str) -> bool {
 }
 
 fn has_last_transaction_version(plan: &Plan) -> bool {
-    plan.behaviour.changed().all(|(switch, _)| switch.key != "transaction-version")
+    plan.historical_bugs.changed().all(|(switch, _)| switch.key != "transaction-version")
 }
 
 fn has_true_clocks(plan: &Plan) -> bool {

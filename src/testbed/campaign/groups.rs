@@ -23,7 +23,7 @@ use super::{draw::Campaign, pipelines};
 /// Groups of both protocols on three brokers.
 pub const GROUPS: Campaign = Campaign {
     name: "groups",
-    claim: "a group processes every record and has one owner for each partition, while members come and go",
+    claim: "a group processes every record and each partition has one owner, while members join and leave",
     strategy: || varied(prop_oneof![9 => plans(), 1 => pipelines()]),
     must_reach: &[
         RebalanceWithinRebalance,
@@ -347,7 +347,7 @@ fn add_twin(plan: &mut Plan, at: Span) {
 
 fn promises(plan: &Plan, flavour: Flavour, has_twin: bool) -> Vec<Expectation> {
     let mut promises = claims(plan, &[]);
-    promises.push(holds(Guarantee::LosersCannotCommit, GROUP));
+    promises.push(holds(Guarantee::ZombiesCannotCommit, GROUP));
     if !flavour.protocol.is_eager() && !flavour.deployed.is_some_and(Protocol::is_eager) {
         promises.push(holds(Guarantee::OnlyMovedPartitionsStop, GROUP));
     }
@@ -373,7 +373,7 @@ fn promises(plan: &Plan, flavour: Flavour, has_twin: bool) -> Vec<Expectation> {
         except(&mut promises, &[ProcessedAtLeastOnce, EffectAtLeastOnce, LagDrains], &known);
     }
     if flavour.deployed.is_some() && is_cooperative {
-        let guarantees = [Guarantee::OneOwner, Guarantee::LosersCannotCommit];
+        let guarantees = [Guarantee::OneOwner, Guarantee::ZombiesCannotCommit];
         except(&mut promises, &guarantees, &[Exemption::UpgradeDuringRebalance]);
     }
     promises

@@ -98,7 +98,7 @@ pub(super) const OF_BROKERS: &[Gust] = {
 /// The events of brokers at which a gust may begin, in any plan.
 pub(super) const OF_REPLICAS: &[EventName] = {
     use EventName::*;
-    &[Appended, Appended, Replicated, Leads, HighWatermarkMoved, IsrChangeAsked, Truncated]
+    &[Appended, Appended, Replicated, Leads, HighWatermarkMoved, IsrChangeRequested, Truncated]
 };
 
 /// The kinds of a storm's faults, and its time.
@@ -227,7 +227,7 @@ impl Drawing<'_> {
             }
             Gust::Outage => self.outage(),
             Gust::LateIsrChange => {
-                self.at_event(EventName::IsrChangeAsked, &broker);
+                self.at_event(EventName::IsrChangeRequested, &broker);
                 let links = between(&named(&broker), &self.voters, false);
                 let by = Span::from_millis(self.rng.random_range(1_100..=4_000));
                 self.step(Action::Delay { links, by, lasts: lasting(5) });
@@ -508,7 +508,7 @@ impl Drawing<'_> {
                 others.retain(|other| *other != voter);
                 let other = one_of(&others, self.rng);
                 let links = between(&named(&voter), &[other], self.rng.random_bool(0.5));
-                self.step(Action::Sever { links, lasts: lasting(2 * lasts) });
+                self.step(Action::NetworkPartition { links, lasts: lasting(2 * lasts) });
                 100
             }
         }
@@ -541,7 +541,7 @@ impl Drawing<'_> {
         if self.storm.has_late_packets && self.rng.random_bool(0.5) {
             self.step(Action::Hold { links, lasts: lasting(millis) });
         } else {
-            self.step(Action::Sever { links, lasts: lasting(millis) });
+            self.step(Action::NetworkPartition { links, lasts: lasting(millis) });
         }
     }
 

@@ -15,35 +15,35 @@ use super::{blank::set, draw::Campaign, steps::span};
 
 pub(super) const LATE_PRODUCER: Campaign = Campaign {
     name: "transactions-late-producer",
-    claim: "the same with a producer that stands still until its transaction is aborted",
+    claim: "transactions stay atomic when a producer pauses until its transaction is aborted",
     strategy: || Late::Producer.in_half(pipelines::plans()),
     must_reach: &[CoverageGoal::TransactionTimedOut, CoverageGoal::Paused],
 };
 
 pub(super) const FORGOTTEN_PRODUCER: Campaign = Campaign {
     name: "transactions-forgotten-producer",
-    claim: "the same with a producer that stands still until another took its place",
+    claim: "transactions stay atomic when a producer pauses until another has replaced it",
     strategy: || Late::Forgotten.in_half(pipelines::plans()),
     must_reach: &[CoverageGoal::TransactionTakenOver, CoverageGoal::Paused],
 };
 
 pub(super) const LATE_BATCH: Campaign = Campaign {
     name: "transactions-late-batch",
-    claim: "the same with batches that arrive when their producer has given them up",
+    claim: "transactions stay atomic when batches arrive after their producer has abandoned them",
     strategy: || Late::Batch.in_half(pipelines::plans()),
     must_reach: &[CoverageGoal::TransactionAborted],
 };
 
 pub(super) const LATE_END: Campaign = Campaign {
     name: "transactions-late-end",
-    claim: "the same with requests to end a transaction that arrive in the next one",
+    claim: "transactions stay atomic when an EndTxn request arrives during the next transaction",
     strategy: || Late::End.in_half(pipelines::plans()),
     must_reach: &[CoverageGoal::TransactionAborted],
 };
 
 pub(super) const LATE_MEMBER: Campaign = Campaign {
     name: "transactions-late-member",
-    claim: "the same with a member that loses its partitions while its transaction has their offsets",
+    claim: "a pipeline has each effect exactly once when a member loses partitions whose offsets are in its open transaction",
     strategy: || Late::Member.in_half(pipelines::plans()),
     must_reach: &[CoverageGoal::Paused],
 };

@@ -32,7 +32,7 @@ const SAFE: &[Guarantee] = &[
 /// Members of `cooperative-sticky` come and go, and some hear late from their coordinator.
 pub const COOPERATIVE_MEMBERS: Campaign = Campaign {
     name: "members-cooperative",
-    claim: "a partition has one owner while cooperative members come and go",
+    claim: "each partition has one owner, while cooperative members join and leave",
     strategy: || {
         let mut plan = plan(20_000, 1, SAFE);
         let group = &mut plan.groups[GROUP];
@@ -48,7 +48,7 @@ pub const COOPERATIVE_MEMBERS: Campaign = Campaign {
 /// Members die while their group begins, and are back soon.
 pub const DYING_MEMBERS: Campaign = Campaign {
     name: "members-dying",
-    claim: "a group settles although its members die while they join",
+    claim: "a group becomes stable although members crash while they join",
     strategy: || {
         with_faults(
             plan(10_000, 1, SAFE),
@@ -113,7 +113,7 @@ pub const IDLE_MEMBERS: Campaign = Campaign {
 /// KIP-320 may miss records too, also in Apache Kafka (`lost_in_place` in `checker/causes/never.rs`).
 pub const TRUNCATED_MEMBERS: Campaign = Campaign {
     name: "members-truncated",
-    claim: "a group skips no record that stays in the log, whatever one unclean election cuts off",
+    claim: "a group skips no record that remains in the log after one unclean election",
     strategy: || {
         let mut plan = plan(30_000, 2, &[Guarantee::ProcessedAtLeastOnce]);
         plan.cluster.config.extend(config(&[
@@ -167,7 +167,7 @@ fn plan(load_ms: u64, replicas: u32, claims: &[Guarantee]) -> Plan {
         producers: named_producers(vec![producer]),
         groups: named_groups(vec![group]),
         expectations: claims.iter().map(|guarantee| holds(*guarantee, GROUP)).collect(),
-        ..blank("a drawn plan", cluster(1, Controllers::Apart(1), settings), load_ms, 4)
+        ..blank("a drawn plan", cluster(1, Controllers::Dedicated(1), settings), load_ms, 4)
     }
 }
 

@@ -101,7 +101,7 @@ fn hold(links: Links, millis: u64) -> Action {
 }
 
 fn sever_for(links: Links, lasts: Span) -> Action {
-    Action::Sever { links, lasts: Some(lasts) }
+    Action::NetworkPartition { links, lasts: Some(lasts) }
 }
 
 fn crash(name: &str) -> Action {
@@ -122,7 +122,7 @@ fn elect_preferred() -> Action {
 }
 
 fn isr_change_answer((wait, _, count): (Span, Span, u64)) -> Vec<Step> {
-    let asked = when(EventName::IsrChangeAsked, "orders-0", count, None);
+    let asked = when(EventName::IsrChangeRequested, "orders-0", count, None);
     let crash = Action::Crash { node: NodeRef::Isr(first_partition()) };
     let back = Action::Restart { node: NodeRef::Step(id("kill")) };
     let to_follower = way(leader(), NodeRef::Follower(first_partition()));
@@ -143,14 +143,14 @@ fn isr_change_request((at, hears, held, victim): (Span, Span, u64, usize)) -> Ve
     // Leaders pause and do not crash, because a broker that did not shut down cleanly is no longer eligible. If none
     // is, the last leader is elected whatever it lost (KIP-966).
     let still = Action::Pause { node: leader(), lasts: Some(LATER) };
-    let asked = then(EventName::IsrChangeAsked, "near");
+    let asked = then(EventName::IsrChangeRequested, "near");
     let elected = then(EventName::Elected, "still");
     let out = when(EventName::IsrShrunk, victim, 1, Some("cut"));
     let told = when(EventName::Fenced, victim, 1, Some("again"));
-    let grown = when(EventName::IsrGrown, victim, 1, Some("again"));
+    let grown = when(EventName::IsrExpanded, victim, 1, Some("again"));
     vec![
-        step("cut", Trigger::At(at), Action::Sever { links: near.clone(), lasts: None }),
-        step("out", out, Action::Sever { links: controller.clone(), lasts: None }),
+        step("cut", Trigger::At(at), Action::NetworkPartition { links: near.clone(), lasts: None }),
+        step("out", out, Action::NetworkPartition { links: controller.clone(), lasts: None }),
         step("near", after("out", hears), Action::Heal { links: near }),
         step("request", asked, hold(way(leader(), named("c1")), held)),
         step("wiped", after("request", NOW), crash(victim)),
@@ -212,7 +212,7 @@ fn truncated((at, waits, first): (Span, (Span, Span, Span, Span), usize)) -> Vec
         step("cuts", then(EventName::Truncated, "third-back"), Action::Note),
         step("dark", after("cuts", cuts), Action::PowerLoss { node: named(three) }),
         step("light", after("dark", SOON_BACK), restart(three)),
-        step("level", then(EventName::IsrGrown, "light"), Action::Note),
+        step("level", then(EventName::IsrExpanded, "light"), Action::Note),
         step("fourth", after("level", MOVED), crash(two)),
         step("first-back", then(EventName::Elected, "fourth"), restart(one)),
     ]
@@ -225,12 +225,12 @@ fn links(pairs: &[(&str, &str)], both_ways: bool) -> Links {
 }
 
 fn sever(pairs: &[(&str, &str)]) -> Action {
-    Action::Sever { links: links(pairs, true), lasts: None }
+    Action::NetworkPartition { links: links(pairs, true), lasts: None }
 }
 
 /// Severs the links from the first machines to the second ones alone.
 fn mute(pairs: &[(&str, &str)]) -> Action {
-    Action::Sever { links: links(pairs, false), lasts: None }
+    Action::NetworkPartition { links: links(pairs, false), lasts: None }
 }
 
 fn heal(pairs: &[(&str, &str)]) -> Action {

@@ -27,7 +27,7 @@ use super::{claims::holds, draw::Campaign};
 /// A transactional producer, a pipeline behind it, and a group that reads its output.
 pub const TRANSACTIONS: Campaign = Campaign {
     name: "transactions",
-    claim: "transactions are whole, isolated and in order, and a pipeline has each effect once, whatever fails",
+    claim: "transactions are atomic, isolated and ordered, and a pipeline has each effect exactly once, under mixed faults",
     strategy: || varied(plans()),
     must_reach: &[
         CoverageGoal::KilledInTransaction,
@@ -203,7 +203,7 @@ fn claims() -> Vec<retrial_plan::Expectation> {
         EffectExactlyOnce,
         ReadCommitted,
         PositionsFollowCommits,
-        MonotonePolls,
+        MonotonicPolls,
         OneOwner,
         LagDrains,
         GroupSettles,

@@ -13,7 +13,7 @@ use super::{claims::holds, draw::Campaign, steps::span};
 /// Share groups on three brokers with replication.
 pub const QUEUES: Campaign = Campaign {
     name: "queues",
-    claim: "a share group processes every record, and a leader locks each for one member at a time",
+    claim: "a share group processes every record, and a leader locks each record for one member at a time",
     strategy: || varied(plans()),
     must_reach: &[
         CoverageGoal::MemberKilledWithRecordsInHand,
@@ -101,7 +101,7 @@ fn assemble(partitions: u32, producers: Vec<ProducerPlan>, group: GroupPlan) -> 
         ("broker.session.timeout.ms", "2000"),
         ("broker.heartbeat.interval.ms", "500"),
     ]);
-    let claims = [Guarantee::ProcessedAtLeastOnce, Guarantee::LagDrains, Guarantee::OneHolder];
+    let claims = [Guarantee::ProcessedAtLeastOnce, Guarantee::LagDrains, Guarantee::OneLockHolder];
     let groups = named_groups(vec![group]);
     Plan {
         topics: [(topic_name(0), topic(partitions, 3))].into(),

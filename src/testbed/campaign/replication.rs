@@ -42,7 +42,7 @@ use super::swarm::varied;
 /// Three to five brokers under faults and operators.
 pub const REPLICATION: Campaign = Campaign {
     name: "replication",
-    claim: "a cluster keeps what it has acknowledged to all, and heals, whatever happens to its machines",
+    claim: "a cluster keeps what it acknowledged with acks=all, and recovers, under mixed faults",
     strategy: || varied(plans()),
     must_reach: &[
         CoverageGoal::LeaderMoved,
@@ -114,8 +114,8 @@ fn shape() -> impl Strategy<Value = Shape> {
         Controllers::Combined(3),
         Controllers::Combined(3),
         Controllers::Combined(1),
-        Controllers::Apart(1),
-        Controllers::Apart(3),
+        Controllers::Dedicated(1),
+        Controllers::Dedicated(3),
     ]);
     // Kafka's default lag is so long that ISRs would hardly shrink in a trial.
     let lag = select(vec![2_000, 5_000, 30_000]);
@@ -227,7 +227,7 @@ fn faults(shape: &Shape, plan: &Plan) -> BoxedStrategy<Vec<Step>> {
     let losses = match (kinds.losses, shape.controllers) {
         (false, _) => Just(Vec::new()).boxed(),
         (true, Controllers::Combined(_)) => power_losses(&machines).boxed(),
-        (true, Controllers::Apart(_)) => {
+        (true, Controllers::Dedicated(_)) => {
             prop_oneof![power_losses(&machines), wipes(shape.brokers)].boxed()
         }
     };

@@ -1,7 +1,7 @@
 //! Draws a reader that jumps about in its log, as a dashboard or an operator's tool does.
 //!
 //! Only such a consumer is ahead of the follower from which it reads, or begins in the middle of a batch or a transaction
-//! again and again. It is promised nothing but the right records at each position, which `protocol-kept` judges.
+//! again and again. It is promised nothing but the right records at each position, which `protocol-conformance` judges.
 
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_plan::{Action, App, LoopStep, OnError, Plan, ReaderPlan, SeekTo, Span};

@@ -305,7 +305,7 @@ fn assemble(setting: Setting, config: ConfigMap, placement: Vec<String>, latency
         Setting::Quorum { voters } => voters,
         _ => 1,
     };
-    let cluster = cluster(3, Controllers::Apart(controllers), config);
+    let cluster = cluster(3, Controllers::Dedicated(controllers), config);
     let orders = TopicPlan { replicas: Some(vec![placement]), ..topic(1, 3) };
     Plan {
         topics: [(topic_name(0), orders)].into_iter().collect(),

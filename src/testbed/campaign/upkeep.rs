@@ -19,8 +19,8 @@ use super::{draw::Campaign, faults::crash};
 
 /// All client libraries on topics with retention and compaction.
 pub const UPKEEP: Campaign = Campaign {
-    name: "upkeep",
-    claim: "clients keep their guarantees while records are removed, topics change and clients come and go",
+    name: "maintenance",
+    claim: "clients keep their guarantees, while records are deleted, topics change, and clients start and stop",
     strategy: || varied(plans()),
     must_reach: &[
         CoverageGoal::MemberKilledBetweenProcessingAndCommit,
@@ -159,8 +159,12 @@ fn events(plan: &Plan) -> impl Strategy<Value = Vec<Step>> + use<> {
     });
     let lossy = (node(clients.clone()), 1..=30u32, span(500..=5_000));
     let loses = lossy.prop_map(|(client, percent, lasts)| {
-        let share = f64::from(percent) / 100.0;
-        Drawn::Once(Action::LosePackets { links: Links::Of(client), share, lasts: Some(lasts) })
+        let probability = f64::from(percent) / 100.0;
+        Drawn::Once(Action::LosePackets {
+            links: Links::Of(client),
+            probability,
+            lasts: Some(lasts),
+        })
     });
     let again = select(vec![topic_name(0), topic_name(1)]).prop_map(|topic| Drawn::Twice {
         first: Action::DeleteTopic { topic: topic.clone() },
@@ -331,7 +335,9 @@ fn stands(plan: &Plan, guarantee: Guarantee, of: &str, remade: &[&str]) -> bool 
             !latest && !early && !doubled && !loses
         }
         // A group may have nothing to read, because it began at the end or its topics have no producer.
-        Guarantee::ProcessedAtMostOnce | Guarantee::EffectAtMostOnce | Guarantee::MonotonePolls => {
+        Guarantee::ProcessedAtMostOnce
+        | Guarantee::EffectAtMostOnce
+        | Guarantee::MonotonicPolls => {
             let group = &plan.groups[of];
             let latest = group.config.get("auto.offset.reset").is_some_and(|it| it == "latest");
             !latest && group.topics.iter().any(|topic| writers(plan, topic).next().is_some())

@@ -54,7 +54,7 @@ pub(super) fn measure(
         is_read_back: upto.is_none() && !model.logs.is_empty(),
     };
     let (actor, partition) = of.split_once(' ').map_or((of, None), |(actor, it)| (actor, Some(it)));
-    if let (Processed | Standstill, Some(hidden)) = (fact, model.hidden_work(actor)) {
+    if let (Processed | LongestStall, Some(hidden)) = (fact, model.hidden_work(actor)) {
         return Err(said_hidden(model.group_of(actor).unwrap_or(actor), hidden));
     }
     match fact {
@@ -62,7 +62,7 @@ pub(super) fn measure(
         LogStart => Ok(moment.bounds(&partition_of(Some(of))?)?.0.0),
         LogEnd => Ok(moment.bounds(&partition_of(Some(of))?)?.1.0),
         Committed | Lag => moment.committed(fact, actor, &partition_of(partition)?),
-        Standstill => standstill(moment.events, actor, partition),
+        LongestStall => standstill(moment.events, actor, partition),
         Unowned | Overlap | Moves => moment.handovers(fact, actor, partition),
         Generation | IdleMembers | Owner | Owned => moment.of_assignment(fact, actor, partition),
         Records if moment.is_read_back => {

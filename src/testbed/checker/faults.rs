@@ -35,7 +35,7 @@ impl FaultModel {
 }
 
 impl fmt::Display for FaultModel {
-    /// Writes `without faults`, or `under 2 severed links, 1 broker crash; 1 fault came after the work`.
+    /// Writes `without faults`, or `under 2 network partitions, 1 broker crash; 1 fault came after the work`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kinds = self.survived.iter().map(|(kind, count)| match count {
             0 => kind.to_string(),

@@ -97,7 +97,7 @@ impl<'a> Judge<'a> {
         let mut excluded = SortedMap::new();
         let mut open = model.leaderless(of).map(Unknown::Leaderless);
         let (checked, violations) = match guarantee {
-            Guarantee::ProtocolKept => {
+            Guarantee::ProtocolConformance => {
                 let report = invariants.protocol(model);
                 excluded.extend(report.exempted);
                 (report.examined, Vec::from_iter(report.violation))
@@ -136,7 +136,7 @@ impl<'a> Judge<'a> {
             None => Status::Holds,
         };
         let violations = violations.into_iter().map(|violation| match guarantee {
-            Guarantee::ProtocolKept => violation,
+            Guarantee::ProtocolConformance => violation,
             _ => with_root_cause(model, invariants, of, violation),
         });
         Described { status, checked, excluded, violations: violations.collect() }

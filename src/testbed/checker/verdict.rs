@@ -108,7 +108,7 @@ pub(crate) fn subject_matter(guarantee: Guarantee) -> (&'static str, &'static st
         EffectsInKeyOrder => ("effect", "no record with a key was processed"),
         PartitionOrder | NoDuplicateAppend => ("record", "no record is in the log"),
         KeyOrder => ("record", "no record has a key"),
-        TopicOrder | MonotonePolls | NoSkip | CommittedReadsStable | OneHolder => {
+        TopicOrder | MonotonicPolls | NoSkip | CommittedReadsStable | OneLockHolder => {
             ("record", "no record was delivered")
         }
         AckedRecordsSurvive | AcknowledgedIsFinal => ("record", "no record was acknowledged"),
@@ -116,7 +116,7 @@ pub(crate) fn subject_matter(guarantee: Guarantee) -> (&'static str, &'static st
         PositionsFollowCommits => ("offset", "the group took up no position and committed nothing"),
         OffsetsAgree => ("offset", "no offset was shown to anybody"),
         OneOwner => ("assignment", "no partition was assigned"),
-        LosersCannotCommit => ("commit", "no member tried to commit"),
+        ZombiesCannotCommit => ("commit", "no member tried to commit"),
         OnlyMovedPartitionsStop => ("handover", "no member gave up a partition"),
         StaticMembersKeepPartitions => ("restart", "no static member restarted"),
         LagDrains => ("partition", "the logs were not read back"),
@@ -132,7 +132,7 @@ pub(crate) fn subject_matter(guarantee: Guarantee) -> (&'static str, &'static st
         ReplicasAgree => ("state", "no follower showed a record as committed"),
         QuorumAgrees => ("state", "no controller led"),
         ClusterHeals => ("partition", "no partition has replicas"),
-        ProtocolKept => ("operation", "nothing was written or read"),
+        ProtocolConformance => ("operation", "nothing was written or read"),
     }
 }
 
@@ -162,7 +162,7 @@ pub(crate) fn unknown(
             )
         }
         Unknown::NotApplicable
-            if matches!(guarantee, Guarantee::OneHolder | Guarantee::AcknowledgedIsFinal) =>
+            if matches!(guarantee, Guarantee::OneLockHolder | Guarantee::AcknowledgedIsFinal) =>
         {
             format!("{of} is no share group")
         }

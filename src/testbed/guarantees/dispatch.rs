@@ -19,7 +19,7 @@ pub fn check<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &'a str) -> Opt
     let unread = model.leaderless(of).filter(|_| guarantee != Guarantee::WritesAccepted);
     // No anomaly of these depends on what is uncertain. Their absence does.
     let uncertain = match guarantee {
-        Guarantee::MonotonePolls | Guarantee::NoSkip | Guarantee::PositionsFollowCommits => {
+        Guarantee::MonotonicPolls | Guarantee::NoSkip | Guarantee::PositionsFollowCommits => {
             model.uncertainty(of, Uncertainty::Positions)
         }
         Guarantee::WritesAccepted => model.uncertainty(of, Uncertainty::Drops),
@@ -47,7 +47,7 @@ fn function_of(guarantee: Guarantee) -> Option<Function> {
         EffectsInKeyOrder => work_order::effects_in_key_order,
         ProcessedInOrder => work_order::processed_in_order,
         TopicOrder => work_order::topic_order,
-        MonotonePolls => reads::monotone_polls,
+        MonotonicPolls => reads::monotone_polls,
         NoSkip => reads::no_skip,
         OffsetsAgree => reads::offsets_agree,
         CommittedReadsStable => reads::committed_reads_stable,
@@ -55,7 +55,7 @@ fn function_of(guarantee: Guarantee) -> Option<Function> {
         LagDrains => progress::lag_drains,
         GroupSettles => progress::group_settles,
         OneOwner => ownership::one_owner,
-        LosersCannotCommit => ownership::losers_cannot_commit,
+        ZombiesCannotCommit => ownership::losers_cannot_commit,
         OnlyMovedPartitionsStop => ownership::only_moved_partitions_stop,
         StaticMembersKeepPartitions => ownership::static_members_keep_partitions,
         AckedRecordsSurvive => logs::acked_records_survive,
@@ -70,9 +70,9 @@ fn function_of(guarantee: Guarantee) -> Option<Function> {
         LastStableOffsetAdvances => transactions::last_stable_offset_advances,
         NoReadCycle => |model, _| transactions::no_read_cycle(model),
         NoWriteCycle => |model, _| transactions::no_write_cycle(model),
-        OneHolder => shares::one_holder,
+        OneLockHolder => shares::one_holder,
         AcknowledgedIsFinal => shares::acknowledged_is_final,
-        ReplicasAgree | QuorumAgrees | ClusterHeals | ProtocolKept => return None,
+        ReplicasAgree | QuorumAgrees | ClusterHeals | ProtocolConformance => return None,
     })
 }
 
@@ -80,12 +80,12 @@ fn function_of(guarantee: Guarantee) -> Option<Function> {
 fn precondition<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &str) -> Option<Unknown<'a>> {
     use Guarantee::*;
     let needs_offsets = matches!(guarantee, TopicOrder | NoCommitPassesUnprocessed | NoSkip)
-        || matches!(guarantee, PositionsFollowCommits | MonotonePolls | GroupSettles | OneOwner)
-        || matches!(guarantee, LosersCannotCommit | OnlyMovedPartitionsStop)
+        || matches!(guarantee, PositionsFollowCommits | MonotonicPolls | GroupSettles | OneOwner)
+        || matches!(guarantee, ZombiesCannotCommit | OnlyMovedPartitionsStop)
         || guarantee == StaticMembersKeepPartitions;
     let is_share = model.shares.contains_key(of);
     if (needs_offsets && is_share)
-        || (matches!(guarantee, OneHolder | AcknowledgedIsFinal) && !is_share)
+        || (matches!(guarantee, OneLockHolder | AcknowledgedIsFinal) && !is_share)
     {
         return Some(Unknown::NotApplicable);
     }
@@ -108,7 +108,7 @@ fn precondition<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &str) -> Opt
 pub fn last_work(model: &Model<'_>, guarantee: Guarantee, of: &str) -> Option<EventId> {
     use Guarantee::*;
     match guarantee {
-        MonotonePolls | NoSkip | TopicOrder | LagDrains | ReadCommitted => {
+        MonotonicPolls | NoSkip | TopicOrder | LagDrains | ReadCommitted => {
             model.group(of).last_work
         }
         WritesAccepted | NoDuplicateAppend | PartitionOrder | KeyOrder => {

@@ -9,16 +9,16 @@
 //! | `required` | which records a group must process |
 //! | `delivery` | `processed-*`, `effect-*`, `surviving-records-processed`, `no-commit-passes-unprocessed` |
 //! | `work_order` | `effects-in-key-order`, `processed-in-order`, `topic-order` |
-//! | `reads` | `monotone-polls`, `no-skip`, `offsets-agree`, `committed-reads-stable` |
+//! | `reads` | `monotonic-polls`, `no-skip`, `offsets-agree`, `committed-reads-stable` |
 //! | `progress` | `positions-follow-commits`, `lag-drains`, `group-settles` |
-//! | `ownership` | `one-owner`, `losers-cannot-commit`, `only-moved-partitions-stop`, `static-members-keep-partitions` |
+//! | `ownership` | `one-owner`, `zombies-cannot-commit`, `only-moved-partitions-stop`, `static-members-keep-partitions` |
 //! | `logs` | `acked-records-survive`, `no-duplicate-append`, `partition-order`, `key-order` |
 //! | `writes` | `writes-accepted` |
 //! | `transactions` | `transactions-*`, `read-committed`, `no-hanging-transaction`, `last-stable-offset-advances`, cycles |
-//! | `shares` | `one-holder`, `acknowledged-is-final` |
+//! | `shares` | `one-lock-holder`, `acknowledged-is-final` |
 //!
 //! The four guarantees about the cluster's inner state (`replicas-agree`, `quorum-agrees`, `cluster-heals`,
-//! `protocol-kept`) are views of the broker's invariants, which have their own crate.
+//! `protocol-conformance`) are views of the broker's invariants, which have their own crate.
 
 mod anomalies;
 mod check;

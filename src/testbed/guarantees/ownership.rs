@@ -19,7 +19,7 @@ use crate::check::Check;
 /// *Excludes* `static-member-absent`.
 ///
 /// *Does not check* when a real program revokes a partition, which the wire does not show, nor members of older generations
-/// that still work: `losers-cannot-commit` fences those.
+/// that still work: `zombies-cannot-commit` fences those.
 pub(crate) fn one_owner<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let log = model.group(group);
     let mut check = Check::default();
@@ -114,7 +114,7 @@ fn late_revocations<'a>(
     late
 }
 
-/// `losers-cannot-commit`: a member cannot commit for a partition that it still takes for its own, once a member of a later
+/// `zombies-cannot-commit`: a member cannot commit for a partition that it still takes for its own, once a member of a later
 /// generation has joined with that partition.
 ///
 /// *Examines* every commit that ended. *Excludes* `empty-group`. *Does not check* offsets in transactions.

@@ -27,7 +27,7 @@ fn reads<'a>(model: &'a Model<'a>, group: &'a str) -> impl Iterator<Item = Read<
     })
 }
 
-/// `monotone-polls`: a consumer gets rising offsets, until its next assignment, reset or seek.
+/// `monotonic-polls`: a consumer gets rising offsets, until its next assignment, reset or seek.
 ///
 /// *Examines* every delivered record against its consumer's position. *Does not check* where a position begins:
 /// `positions-follow-commits` does.

@@ -6,7 +6,7 @@ use retrial_model::Model;
 use crate::anomalies::{LockedTwice, Redelivered};
 use crate::check::{Check, Unknown};
 
-/// `one-holder`: a leader locks a record for one member at a time, and no more often than `share.delivery.count.limit`.
+/// `one-lock-holder`: a leader locks a record for one member at a time, and no more often than `share.delivery.count.limit`.
 ///
 /// *Examines* every lock of every record. *Does not check* locks of different leaders against each other: locks are not
 /// durable, so a new leader knows none of its predecessor's.

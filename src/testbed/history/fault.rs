@@ -17,7 +17,7 @@ macro_rules! kinds {
         }
 
         impl FaultKind {
-            /// Returns the words for one such fault: `severed link`.
+            /// Returns the words for one such fault: `network partition`.
             pub fn singular(self) -> &'static str {
                 match self {
                     $(FaultKind::$kind => $one,)*
@@ -26,7 +26,7 @@ macro_rules! kinds {
         }
 
         impl fmt::Display for FaultKind {
-            /// Writes the words of verdicts: `severed links`.
+            /// Writes the words of verdicts: `network partitions`.
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.pad(match self {
                     $(FaultKind::$kind => $words,)*
@@ -38,7 +38,7 @@ macro_rules! kinds {
 
 // `DamagedLog`, `ServiceCrash` and those from `BrokerCrash` to `FailingHandler` have events of their own, and no `MachineEvent::Fault`.
 kinds! {
-    Sever "severed link" "severed links"
+    NetworkPartition "network partition" "network partitions"
     Hold "held link" "held links"
     Delay "slow link" "slow links"
     Reset "reset connection" "reset connections"
@@ -60,4 +60,28 @@ kinds! {
     ForgottenConnections "forgotten connection" "forgotten connections"
     DamagedLog "damaged log" "damaged logs"
     ServiceCrash "service crash" "service crashes"
+}
+
+/// The start of the text of a network partition: as reports show it, and as the history records it. Digests hash the
+/// recorded text, so it keeps the action's original name.
+const SHOWN: &str = "network partition";
+const RECORDED: &str = "sever";
+
+impl FaultKind {
+    /// Returns the text that the history records for a fault with this description.
+    pub fn recorded(self, description: &str) -> String {
+        self.replace_prefix(description, SHOWN, RECORDED)
+    }
+
+    /// Returns the description of a recorded fault for reports: `network partition b1 -> b2`.
+    pub fn describe(self, recorded: &str) -> String {
+        self.replace_prefix(recorded, RECORDED, SHOWN)
+    }
+
+    fn replace_prefix(self, text: &str, from: &str, to: &str) -> String {
+        match text.strip_prefix(from) {
+            Some(links) if self == FaultKind::NetworkPartition => format!("{to}{links}"),
+            _ => text.to_owned(),
+        }
+    }
 }

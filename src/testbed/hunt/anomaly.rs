@@ -127,8 +127,9 @@ pub fn unexpected(trial: &Trial) -> Vec<Find> {
     }
     add_judged(trial, false, &mut finds);
     // So do those after a mistake of a broker or a client, and a standstill.
-    let mistake =
-        finds.iter().find(|it| matches!(it.anomaly, Anomaly::Violated(Guarantee::ProtocolKept, _)));
+    let mistake = finds
+        .iter()
+        .find(|it| matches!(it.anomaly, Anomaly::Violated(Guarantee::ProtocolConformance, _)));
     if let Some(mistake) = mistake {
         return vec![mistake.clone()];
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use retrial_campaign::{Campaign, Entry, campaigns, entries};
 use retrial_plan::{EventName, Expectation, Guarantee, Obstacle, Part, Plan, Trigger};
-use retrial_scenario::{Scenario, nearest, to_toml};
+use retrial_scenario::{NameKind, Renamed, Scenario, nearest, to_toml};
 
 /// Gives a plan for each seed.
 pub struct Ground {
@@ -37,6 +37,7 @@ impl Ground {
     /// # Errors
     /// Names what there is.
     pub fn named(name: &str, overrides: &[String]) -> Result<Ground, String> {
+        let name = Renamed::find(NameKind::Campaign, name).map_or(name, |renamed| renamed.new);
         let overrides = overrides.to_vec();
         let entries = entries();
         let plans = if let Some(campaign) = campaigns().into_iter().find(|it| it.name == name) {
@@ -90,7 +91,7 @@ impl Ground {
             (entry.past)(&mut plan);
             // Its settings may break other claims too, and the hunt would end at one of those.
             plan.expectations.retain(|claim| {
-                matches!(claim, Expectation::Guarantee { guarantee, .. } if entry.breaks.contains(guarantee) || *guarantee == Guarantee::ProtocolKept)
+                matches!(claim, Expectation::Guarantee { guarantee, .. } if entry.breaks.contains(guarantee) || *guarantee == Guarantee::ProtocolConformance)
             });
         }
         if !overrides.is_empty() {
@@ -111,7 +112,7 @@ impl Ground {
 fn fit(plan: &mut Plan, release: &str) {
     plan.run.apache_kafka = Some(release.to_owned());
     // Campaigns choose a check that no release has.
-    plan.behaviour.log.first_sequence_on_empty_state = Default::default();
+    plan.historical_bugs.log.first_sequence_on_empty_state = Default::default();
     // No claim depends on the moment of a fault. The end of a rebalance shows for every group, and its start does not.
     for obstacle in plan.obstacles() {
         if let Part::Step(index) = obstacle.part

@@ -185,7 +185,7 @@ fn fewer_nodes(trial: &Trial) -> Vec<Plan> {
     let mut plans = Vec::new();
     let one = match plan.cluster.controllers {
         Controllers::Combined(_) => Controllers::Combined(1),
-        Controllers::Apart(_) => Controllers::Apart(1),
+        Controllers::Dedicated(_) => Controllers::Dedicated(1),
     };
     if plan.cluster.controllers != one {
         plans.push(changed(plan, |plan| plan.cluster.controllers = one));

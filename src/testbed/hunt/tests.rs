@@ -239,7 +239,7 @@ fn all_futures_from_the_anomaly_on_have_it() {
 #[test]
 fn drawn_plans_are_fitted_to_apache_kafka_or_counted() {
     let release = Some("4.4.0".to_owned());
-    let ground = Ground::named("storm-classic-groups", &[]).unwrap();
+    let ground = Ground::named("stress-classic-groups", &[]).unwrap();
     let seed = (0..20).find(|seed| {
         let obstacles = ground.plan(*seed).unwrap().obstacles();
         !obstacles.is_empty() && obstacles.iter().all(|it| matches!(it.part, Part::Step(_)))

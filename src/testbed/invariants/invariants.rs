@@ -32,7 +32,7 @@ pub struct Broken {
     pub more: u64,
 }
 
-/// The basis of the verdict of `protocol-kept`.
+/// The basis of the verdict of `protocol-conformance`.
 pub struct ProtocolReport {
     /// The number of checks.
     pub examined: u64,

@@ -3,7 +3,7 @@
 //! | module | checks | a violation |
 //! |---|---|---|
 //! | `replicas` | replication and the quorum, at each event | ends the trial as broken |
-//! | `protocol` | coordinators, responses, polls and the logs at the end | violates `protocol-kept`, and is the cause of what follows |
+//! | `protocol` | coordinators, responses, polls and the logs at the end | violates `protocol-conformance`, and is the cause of what follows |
 //! | `protocol/hangs` | that a trial which stalls has a reason to | ends the trial without progress |
 //!
 //! Everything is decided from the model; no cause and no other verdict has a say. The checks stay on beside real programs,

@@ -82,8 +82,8 @@ real-client: is-a-program; MEMBER; c makes b1,b2; b1 shows 1; billing/1 polls 0;
 sequence-reused: shop-is-a-program; b1 takes 7@0; shop sends shop#1; b1 recognises 0; shop hears-of 0=shop#1; shop ends;
     billing/1 ends; still nothing; log 0=shop#0 | shop-is-a-program => is-a-program
 not-observable: on-apache-kafka; REPLICAS; b1 shows 1 | b1 shows 1 => b2 leads 0@2
-historical-behaviour: with-truncation; REPLICAS; b2 cuts 2..1 | with-truncation => with-commit-fencing
-historical-behaviour: with-commit-fencing; b1 generation 1 billing/1=orders-0; b1 accepts billing/2 orders-0@1; still nothing
+historical-bug: with-truncation; REPLICAS; b2 cuts 2..1 | with-truncation => with-commit-fencing
+historical-bug: with-commit-fencing; b1 generation 1 billing/1=orders-0; b1 accepts billing/2 orders-0@1; still nothing
     | with-commit-fencing => with-truncation
 ";
 

@@ -278,7 +278,7 @@ pub enum Action {
         config: ConfigMap,
     },
     /// The links lose all packets, for the time in `for` or until `heal`. Neither end gets an error.
-    Sever {
+    NetworkPartition {
         /// Links such as "b1 <-> b2" or "b1 -> b2", or "all". `node` stands for all links of a machine.
         #[serde(alias = "node")]
         links: Links,
@@ -301,12 +301,12 @@ pub enum Action {
         #[serde(rename = "for")]
         lasts: Option<Span>,
     },
-    /// The links lose this `share` of packets. TCP sends them again later.
+    /// The links lose each packet with this `probability`. TCP sends them again later.
     LosePackets {
         #[serde(alias = "node")]
         links: Links,
         /// The share of packets that is lost, from 0 to 1.
-        share: f64,
+        probability: f64,
         #[serde(rename = "for")]
         lasts: Option<Span>,
     },
@@ -494,7 +494,7 @@ impl Action {
             | Action::WipeDisk { node }
             | Action::HealDisk { node }
             | Action::Skew { node, .. } => Target::Machine(node),
-            Action::Sever { links, .. }
+            Action::NetworkPartition { links, .. }
             | Action::Hold { links, .. }
             | Action::Delay { links, .. }
             | Action::LosePackets { links, .. }
@@ -510,7 +510,7 @@ impl Action {
     pub fn end(&self) -> Option<(Span, Action)> {
         let (lasts, end) = match self.clone() {
             Action::Pause { node, lasts } => (lasts, Action::Resume { node }),
-            Action::Sever { links, lasts }
+            Action::NetworkPartition { links, lasts }
             | Action::Hold { links, lasts }
             | Action::Delay { links, lasts, .. }
             | Action::LosePackets { links, lasts, .. }
@@ -541,11 +541,11 @@ impl fmt::Display for Action {
             Action::Stop { node } => write!(f, "stop {node}"),
             Action::Deploy { node, config } if config.is_empty() => write!(f, "deploy {node}"),
             Action::Deploy { node, config } => write!(f, "deploy {node} with {}", listed(config)),
-            Action::Sever { links, .. } => write!(f, "sever {links}"),
+            Action::NetworkPartition { links, .. } => write!(f, "network partition {links}"),
             Action::Hold { links, .. } => write!(f, "hold {links}"),
             Action::Delay { links, by, .. } => write!(f, "delay by {by} {links}"),
-            Action::LosePackets { links, share, .. } => {
-                write!(f, "lose {} % of packets {links}", share * 100.0)
+            Action::LosePackets { links, probability, .. } => {
+                write!(f, "lose {} % of packets {links}", probability * 100.0)
             }
             Action::Throttle { links, bytes_per_second, .. } => {
                 write!(f, "{bytes_per_second} bytes a second {links}")

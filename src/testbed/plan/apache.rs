@@ -46,13 +46,13 @@ impl fmt::Display for Obstacle {
 }
 
 impl Plan {
-    /// True if `[behaviour]` switches the brokers, which a release cannot do. Simulated clients follow their switches with any
+    /// True if `[historical-bugs]` switches the brokers, which a release cannot do. Simulated clients follow their switches with any
     /// broker, and `transaction-version` is a feature of Kafka.
     pub fn has_past_brokers(&self) -> bool {
-        let Behaviour { producer, consumer, transactions, .. } = self.behaviour;
+        let Behaviour { producer, consumer, transactions, .. } = self.historical_bugs;
         let mut present = Behaviour { producer, consumer, ..Behaviour::default() };
         present.transactions.transaction_version = transactions.transaction_version;
-        self.behaviour != present
+        self.historical_bugs != present
     }
 
     /// Returns all that keeps the plan from running on Apache Kafka.

@@ -201,14 +201,14 @@ causes! {
     /// The program aborted a transaction and did not move its consumer back, so it never processed those records again.
     NotRewound => "After an abort, seek the consumer back to its committed offsets.";
     /// The answer to a call did not come, so the program made the call again, and the service did its work twice.
-    AnswerLost => "Send an idempotency key with each call, so that the service can recognise a retry.";
+    ResponseLost => "Send an idempotency key with each call, so that the service can recognise a retry.";
     /// The program got the record once, and did its work twice.
     RepeatedByProgram => "Retry only the step that failed, or make the work idempotent.";
     /// A transaction was aborted, and its records were processed again. Kafka undoes no effect outside of its topics.
     ReprocessedAfterAbort =>
         "Make effects outside Kafka idempotent, or let a read_committed consumer of the output perform them.";
     /// The program committed the offsets outside of the transaction, and only one of the two took effect.
-    OffsetsApart => "Commit the offsets with sendOffsetsToTransaction(), and set enable.auto.commit=false.";
+    OffsetsOutsideTransaction => "Commit the offsets with sendOffsetsToTransaction(), and set enable.auto.commit=false.";
     /// A new owner of the partition started at the committed offset while a transaction with a later one was open.
     PendingOffsets =>
         "Use brokers and clients of Kafka 2.5 or later with isolation.level=read_committed, which wait for pending offsets (KIP-447).";
@@ -255,12 +255,12 @@ causes! {
     /// Several members of a share group worked on one partition at the same time.
     SharedPartition => "Use a consumer group if the order of records matters.";
     /// A bug: a leader or a coordinator confirmed a write before its followers had it.
-    AnsweredEarly in Broker => REPORT;
+    AcknowledgedEarly in Broker => REPORT;
     /// A bug: the producer told its program another offset than the record has, or a failure of a record that is written.
-    WrongAnswer in Either => REPORT;
+    WrongSendResult in Either => REPORT;
     /// A bug: the leader took a new batch for the retry of an earlier one, and did not append it. Or the producer gave
     /// both the same sequence number (KAFKA-14397).
-    TakenForDuplicate in Client =>
+    FalseDuplicate in Client =>
         "Upgrade the library, or wait for each send before the next and create a new producer after a failed one.";
     /// A bug: compaction removed the last committed record of a key, or a marker whose records are still there.
     RemovedByCompaction in Broker => REPORT;
@@ -274,7 +274,7 @@ causes! {
     /// A bug: a poll left out records at the consumer's position or returned earlier ones, or no poll returns them.
     WrongRecordsPolled in Either => REPORT;
     /// A bug: a consumer took its position for out of range or truncated, although the log has it.
-    PositionGivenUp in Either => REPORT;
+    SpuriousReset in Either => REPORT;
     /// A bug: a member or a coordinator did not go on at the group's last accepted commit, although no log has lost that.
     WrongCommittedOffset in Either => REPORT;
     /// A bug: a new coordinator did not load the group's last generation with its members, although its log has them.

@@ -39,7 +39,7 @@ pub enum ChaosFault {
     /// The whole process stands still.
     Pause,
     /// All links of the machine lose all packets.
-    Sever,
+    NetworkPartition,
 }
 
 named!(ChaosFault);

@@ -15,7 +15,7 @@ use super::{Action, ConfigMap, Plan};
 pub struct ClusterPlan {
     /// The number of brokers: b1, b2, ... Steps can add more.
     pub brokers: u32,
-    /// The number of brokers that are also controllers: 1, 3 or 5. { apart = 3 } adds separate controllers.
+    /// The number of brokers that are also controllers: 1, 3 or 5. { dedicated = 3 } adds separate controllers.
     pub controllers: Controllers,
     /// A rack for each broker.
     #[serde(default)]
@@ -35,7 +35,7 @@ pub enum Controllers {
     /// The first brokers, from b1 on, are also controllers: `process.roles=broker,controller`.
     Combined(u32),
     /// Separate machines, named c1, c2, ...: `process.roles=controller`.
-    Apart(u32),
+    Dedicated(u32),
 }
 
 impl Controllers {
@@ -56,7 +56,7 @@ impl Controllers {
     pub fn ids(self) -> impl Iterator<Item = BrokerId> {
         let (first, count) = match self {
             Controllers::Combined(count) => (1, count),
-            Controllers::Apart(count) => (FIRST_CONTROLLER, count),
+            Controllers::Dedicated(count) => (FIRST_CONTROLLER, count),
         };
         (first..).take(count as usize).map(BrokerId)
     }
@@ -70,20 +70,20 @@ impl Controllers {
 /// Separate machines for the controllers.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Apart {
-    apart: u32,
+struct Dedicated {
+    dedicated: u32,
 }
 
 impl Written for Controllers {
-    const EXPECTED: &'static str = "1, 3 or 5, or { apart = 3 }";
+    const EXPECTED: &'static str = "1, 3 or 5, or { dedicated = 3 }";
 
     fn from_number(number: i64) -> Option<Self> {
         u32::try_from(number).ok().map(Controllers::Combined)
     }
 
     fn from_table<'de, A: MapAccess<'de>>(map: A) -> Result<Self, A::Error> {
-        let Apart { apart } = Apart::deserialize(MapAccessDeserializer::new(map))?;
-        Ok(Controllers::Apart(apart))
+        let Dedicated { dedicated } = Dedicated::deserialize(MapAccessDeserializer::new(map))?;
+        Ok(Controllers::Dedicated(dedicated))
     }
 }
 
@@ -93,7 +93,7 @@ impl Serialize for Controllers {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
             Controllers::Combined(count) => count.serialize(serializer),
-            Controllers::Apart(count) => Apart { apart: *count }.serialize(serializer),
+            Controllers::Dedicated(count) => Dedicated { dedicated: *count }.serialize(serializer),
         }
     }
 }
@@ -142,7 +142,7 @@ mod tests {
             names.join(" ")
         };
         assert_eq!(voters(Controllers::Combined(3)), "b1 b2 b3");
-        assert_eq!(voters(Controllers::Apart(1)), "c1");
+        assert_eq!(voters(Controllers::Dedicated(1)), "c1");
         assert_eq!(node_name(BrokerId(17)), "b17");
         for wrong in ["", "b", "b0", "b-1", "c0", "d1", "b3001", "c99999999999", "2"] {
             assert_eq!(node_id(wrong), None, "{wrong}");

@@ -162,7 +162,7 @@ exemptions! {
     /// The check needs state of a broker that Apache Kafka neither writes nor sends.
     NotObservable { scope: "one kind of check, on Apache Kafka", source: "plan/apache.rs" }
     /// A behaviour of an earlier Kafka release is switched on, and is known to break this rule.
-    HistoricalBehaviour { scope: "the rules that the behaviour concerns", source: "the KIP or JIRA issue in `retrial explain` of the behaviour" }
+    HistoricalBug { scope: "the rules that the behaviour concerns", source: "the KIP or JIRA issue in `retrial explain` of the behaviour" }
 }
 
 named!(Exemption);

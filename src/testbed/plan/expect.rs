@@ -245,7 +245,7 @@ pub enum FactKind {
     Processed,
     /// The longest time between two records that a group or member processed, in milliseconds or like "<= 30s". For
     /// one partition: of = "billing orders-0".
-    Standstill,
+    LongestStall,
     /// The longest time for which a partition was between two owners, in milliseconds: of = "billing", or
     /// "billing orders-0".
     Unowned,

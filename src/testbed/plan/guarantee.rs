@@ -103,11 +103,11 @@ guarantees! {
     /// All reads of one offset return the same record.
     OffsetsAgree: Topic Partition;
     /// A consumer gets rising offsets, until its next assignment or seek.
-    MonotonePolls: Group Reader;
+    MonotonicPolls: Group Reader;
     /// In each generation of the group a partition has one owner.
     OneOwner: Group;
     /// A member cannot commit for a partition that it still reads, once another member has got that partition.
-    LosersCannotCommit: Group;
+    ZombiesCannotCommit: Group;
     /// In a rebalance a member gives up only the partitions that it does not keep. The eager protocol does not promise
     /// this.
     OnlyMovedPartitionsStop: Group;
@@ -145,14 +145,14 @@ guarantees! {
     /// No two transactions wrote to two partitions in opposite orders (Jepsen's G0). Kafka does not promise this.
     NoWriteCycle: Cluster;
     /// A leader locks a record for one member of a share group at a time, and no more often than the limit of deliveries.
-    OneHolder: Group;
+    OneLockHolder: Group;
     /// A share group never gets a record again after a member was told that it is accepted or rejected.
     AcknowledgedIsFinal: Group;
     /// A group finishes the records of each partition in the order of their offsets. A share group does not promise this.
     ProcessedInOrder: Group;
     /// No broker, coordinator or client library does what Kafka never does, whatever the settings: of = "cluster". Writes are
     /// confirmed when they are replicated, and a poll has the records at its position that it may see.
-    ProtocolKept: Cluster;
+    ProtocolConformance: Cluster;
 }
 
 named!(Guarantee);

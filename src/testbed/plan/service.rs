@@ -14,11 +14,11 @@ pub struct ServicePlan {
     /// The port that it listens on.
     pub port: u16,
     /// The time from a call, which does its work at once, to the answer.
-    pub takes: SpanRange,
+    pub latency: SpanRange,
     /// The status of its answers.
     pub status: u16,
     /// The body of its answers.
-    pub answer: String,
+    pub body: String,
     /// The header by which it knows a call that is made again: "Idempotency-Key". It then answers, and does no work.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idempotency_key: Option<String>,
@@ -27,7 +27,7 @@ pub struct ServicePlan {
     pub fails: f64,
     /// The share of calls that do their work, and whose answer is lost: 0.1.
     #[serde(skip_serializing_if = "is_zero")]
-    pub loses_answers: f64,
+    pub loses_responses: f64,
     /// A real server that answers instead, in any protocol: "localhost:5432". Programs reach it under this address, or at
     /// this port of the service. The other keys do not apply, and such a run cannot be repeated exactly.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -76,12 +76,12 @@ impl Default for ServicePlan {
     fn default() -> Self {
         ServicePlan {
             port: 80,
-            takes: SpanRange::default(),
+            latency: SpanRange::default(),
             status: 200,
-            answer: "{}".to_owned(),
+            body: "{}".to_owned(),
             idempotency_key: None,
             fails: 0.0,
-            loses_answers: 0.0,
+            loses_responses: 0.0,
             real: None,
         }
     }

@@ -33,7 +33,7 @@ impl Plan {
     pub fn last_moment(&self) -> Duration {
         let end = match self.run.end {
             End::At(end) => end.0,
-            End::Quiet => Duration::ZERO,
+            End::Quiescent => Duration::ZERO,
         };
         let producers = self.producers.values().map(|it| starts(&it.start) + it.longest_load());
         let groups = self.groups.values().map(|group| starts(&group.start));

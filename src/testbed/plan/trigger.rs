@@ -104,11 +104,11 @@ pub enum EventName {
     /// A follower learnt that its log diverges from its leader's, and has not truncated it yet.
     Diverged,
     /// A leader asked the controller to change the ISR, and has no answer yet.
-    IsrChangeAsked,
+    IsrChangeRequested,
     /// The controller removed replicas from a partition's ISR; `of` may be a broker that left it.
     IsrShrunk,
     /// The controller added replicas to a partition's ISR; `of` may be a broker that joined it.
-    IsrGrown,
+    IsrExpanded,
     /// A controller became the active one.
     ControllerElected,
     /// The controller fenced a broker: its session ended, or it shut down.
@@ -150,7 +150,7 @@ pub enum EventName {
     /// A replica's high watermark moved.
     HighWatermarkMoved,
     /// A leader got the controller's answer to its change of the ISR.
-    IsrChangeAnswered,
+    IsrChangeCompleted,
     /// The controller created a partition.
     Created,
     /// The controller found no replica that may lead a partition.
@@ -180,11 +180,11 @@ pub enum EventName {
     /// A coordinator accepted offsets, and has not answered yet.
     OffsetsAccepted,
     /// A coordinator refused offsets.
-    OffsetsRefused,
+    OffsetsRejected,
     /// A coordinator deleted committed offsets.
     OffsetsRemoved,
     /// A transaction coordinator could not write a marker.
-    MarkerRefused,
+    MarkerRejected,
     /// A leader locked records for a member of a share group.
     Acquired,
     /// A leader ended the lock of a member of a share group.

@@ -44,7 +44,7 @@ pub struct Plan {
     /// Older behaviour of Kafka, by key: truncation = "high-watermark".
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(schema_with = "switches")]
-    pub behaviour: Behaviour,
+    pub historical_bugs: Behaviour,
     /// Topics that exist at the start.
     #[serde(default)]
     pub topics: IndexMap<String, TopicPlan>,
@@ -90,7 +90,7 @@ pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 pub struct RunPlan {
     /// The seed of all random choices.
     pub seed: u64,
-    /// The end of load and faults: "quiet", when nothing is left to do, or a time.
+    /// The end of load and faults: "quiescent", when nothing is left to do, or a time.
     pub end: End,
     /// True if all faults end and all machines start before the trial is judged. With false, the trial ends with its
     /// faults, and no log is read back.
@@ -128,7 +128,7 @@ impl Default for RunPlan {
     fn default() -> Self {
         RunPlan {
             seed: 1,
-            end: End::Quiet,
+            end: End::Quiescent,
             heal: true,
             limit: None,
             idle_timeout: None,
@@ -144,24 +144,24 @@ impl Default for RunPlan {
 #[allow(missing_docs)]
 pub enum End {
     /// The end is when nothing is left to send, deliver, process or commit, and every step has fired.
-    Quiet,
+    Quiescent,
     At(Span),
 }
 
 impl fmt::Display for End {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            End::Quiet => f.write_str("quiet"),
+            End::Quiescent => f.write_str("quiescent"),
             End::At(end) => end.fmt(f),
         }
     }
 }
 
 impl Written for End {
-    const EXPECTED: &'static str = "\"quiet\", or a time like \"60s\"";
+    const EXPECTED: &'static str = "\"quiescent\", or a time like \"60s\"";
 
     fn from_text(text: &str) -> Result<Self, String> {
-        Ok(if text == "quiet" { End::Quiet } else { End::At(text.parse()?) })
+        Ok(if text == "quiescent" { End::Quiescent } else { End::At(text.parse()?) })
     }
 }
 

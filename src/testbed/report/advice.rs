@@ -20,8 +20,8 @@ pub(super) fn bug(trial: &Trial, violation: &Violation) -> Option<&'static str> 
         (BugIn::Either, _) if setup.apache_kafka => {
             "This is a bug in Apache Kafka or in Retrial's simulated client."
         }
-        _ if trial.plan.behaviour.changed().next().is_some() => {
-            "This is a bug in the release that [behaviour] selects, or else in Retrial."
+        _ if trial.plan.historical_bugs.changed().next().is_some() => {
+            "This is a bug in the release that [historical-bugs] selects, or else in Retrial."
         }
         _ => "This is a bug in Retrial, not in your program.",
     })

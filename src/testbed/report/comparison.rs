@@ -72,9 +72,9 @@ fn results(trial: &Trial, scope: Scope) -> SortedMap<String, Shown> {
     results
 }
 
-/// Apache Kafka does not show enough for `protocol-kept`, so only a violation of it is a difference.
+/// Apache Kafka does not show enough for `protocol-conformance`, so only a violation of it is a difference.
 fn is_compared(guarantee: Guarantee, verdict: &Verdict) -> bool {
-    guarantee != Guarantee::ProtocolKept || matches!(verdict, Verdict::Violated { .. })
+    guarantee != Guarantee::ProtocolConformance || matches!(verdict, Verdict::Violated { .. })
 }
 
 fn claims(trial: &Trial) -> SortedMap<String, Shown> {

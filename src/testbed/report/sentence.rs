@@ -42,7 +42,7 @@ sentences! {
         Stopped { loss } "stopped, losing {}", lower(loss);
         Paused "paused";
         Resumed "resumed";
-        Fault { what } "fault: {what}";
+        Fault { fault, what } "fault: {}", fault.describe(what);
         Healed { what } "healed: {what}";
         Crashed { message } "panicked: {message}";
     }

@@ -126,12 +126,12 @@ fn is_informative(plan: &Plan, finding: &Finding, all: &[Finding]) -> bool {
         TopicOrder | NoWriteCycle | OnlyMovedPartitionsStop | ProcessedInOrder => false,
         EffectAtMostOnce => !repeats(finding, ProcessedAtMostOnce, all),
         EffectAtLeastOnce => !repeats(finding, ProcessedAtLeastOnce, all),
-        OneOwner | LosersCannotCommit if holds => {
+        OneOwner | ZombiesCannotCommit if holds => {
             plan.groups.get(&finding.of).is_some_and(|group| group.members.len() > 1)
         }
         QuorumAgrees if holds => plan.cluster.controllers.ids().count() > 1,
         ClusterHeals if holds => plan.cluster.brokers > 1,
-        ProtocolKept => !holds,
+        ProtocolConformance => !holds,
         _ => true,
     }
 }

@@ -7,6 +7,7 @@ use retrial_plan::{Action, BugIn, Cause, ClientLibrary, Exemption, Guarantee};
 use schemars::schema_for;
 use serde_json::Value;
 
+use super::renamed::{NameKind, RENAMED};
 use super::schema;
 use super::words::{
     CALLS, CONCEPTS, ERRORS, Examples, Explanation, NAME, PROGRAM_ERRORS, Path, Word, keys, nearest,
@@ -40,7 +41,11 @@ const ENUMERATIONS: [(&str, &str, &str); 15] = [
 /// Returns similar known names, the nearest first, if the name is unknown.
 pub fn explain(name: &str) -> Result<String, Vec<String>> {
     let all = explanations();
-    let meant: Vec<String> = meanings(&all, name).map(ToString::to_string).collect();
+    let mut meant: Vec<String> = meanings(&all, name).map(ToString::to_string).collect();
+    // A dotted key with a meaning is current, although one of its words may be deprecated elsewhere.
+    if meant.is_empty() || !name.contains('.') {
+        meant.extend(under_new_spelling(&all, name));
+    }
     if !meant.is_empty() {
         return Ok(meant.join("\n"));
     }
@@ -57,6 +62,26 @@ pub fn explain(name: &str) -> Result<String, Vec<String>> {
         near.extend(names.into_iter().take(5).map(str::to_owned));
     }
     Err(near)
+}
+
+/// If the name is a deprecated spelling, or a dotted key that contains one, returns a note and the meanings of its
+/// replacement.
+fn under_new_spelling(all: &[Explanation], name: &str) -> Vec<String> {
+    let name = name.split('=').next().unwrap_or_default().trim().trim_matches(['`', '"', '[', ']']);
+    let mut texts = Vec::new();
+    for renamed in RENAMED.iter().filter(|it| name.split('.').any(|part| part == it.old)) {
+        let parts =
+            name.split('.').map(|part| if part == renamed.old { renamed.new } else { part });
+        let respelt = parts.collect::<Vec<_>>().join(".");
+        // Campaigns and plain values have no entry, and an unrelated name may be spelt like them.
+        let has_entry = !matches!(renamed.kind, NameKind::Campaign | NameKind::End);
+        let meant: Vec<_> = meanings(all, &respelt).filter(|_| has_entry).collect();
+        if name == renamed.old || !meant.is_empty() {
+            texts.push(format!("{renamed}.\n"));
+            texts.extend(meant.iter().map(ToString::to_string));
+        }
+    }
+    texts
 }
 
 /// Returns the meanings of a name, however it is written.
@@ -107,7 +132,7 @@ pub fn vocabulary(width: usize) -> String {
 }
 
 /// Returns every name with its meaning: the words of scenario files first, and Kafka's settings last.
-pub(crate) fn explanations() -> Vec<Explanation> {
+pub fn explanations() -> Vec<Explanation> {
     let schema = schema::schema();
     let examples = Examples::read();
     let mut all = keys(&schema, &examples);
@@ -283,9 +308,9 @@ fn behaviour(switch: &'static Switch) -> Explanation {
     }
     let past = switch.choices.iter().find(|choice| **choice != *switch.default());
     details.extend(past.map(|past| ("example", format!("{} = {:?}", switch.key, past.name))));
-    let kind = "a key of [behaviour], where Kafka has changed";
+    let kind = "a key of [historical-bugs], where Kafka has changed";
     let choices = switch.choices.iter().map(|choice| choice.name.to_owned()).collect();
-    let paths = vec![Path::below(&["behaviour"], switch.key)];
+    let paths = vec![Path::below(&["historical-bugs"], switch.key)];
     Explanation { details, choices, paths, ..Explanation::new(switch.key, kind, switch.meaning) }
 }
 
@@ -344,8 +369,9 @@ mod tests {
     fn every_key_has_an_example_in_a_file_without_mistakes() {
         let loaded = Scenario::load("examples", "examples.scenario.toml", EXAMPLES, &[]);
         loaded.unwrap_or_else(|problems| panic!("{problems}"));
-        let is_key =
-            |one: &Explanation| one.kind.starts_with("a key of") && !one.kind.contains("behaviour");
+        let is_key = |one: &Explanation| {
+            one.kind.starts_with("a key of") && !one.kind.contains("historical-bugs")
+        };
         let has_example =
             |one: &Explanation| one.details.iter().any(|(label, _)| *label == "example");
         let all = explanations();
@@ -365,7 +391,7 @@ mod tests {
         let text = explain("retry-duplicate").unwrap();
         assert!(text.contains("remedy   Set enable.idempotence=true.\n"), "{text}");
         assert!(!text.contains("bug in"), "{text}");
-        let text = explain("taken-for-duplicate").unwrap();
+        let text = explain("false-duplicate").unwrap();
         assert!(text.contains("bug in   the client library\n"), "{text}");
         for cause in Cause::ALL {
             let remedy = cause.remedy();
@@ -391,7 +417,7 @@ mod tests {
     #[test]
     fn a_behaviour_is_explained_with_all_its_choices() {
         let text = explain("quorum-flush").unwrap();
-        assert!(text.starts_with("quorum-flush: a key of [behaviour]"), "{text}");
+        assert!(text.starts_with("quorum-flush: a key of [historical-bugs]"), "{text}");
         assert!(text.contains("since 2.8, the default. "), "{text}");
         assert!(text.contains("    never "), "{text}");
     }

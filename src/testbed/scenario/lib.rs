@@ -16,6 +16,7 @@ mod load;
 mod print;
 mod problem;
 mod read;
+mod renamed;
 mod schema;
 mod shape;
 mod stages;
@@ -27,12 +28,13 @@ mod words;
 mod tests;
 
 pub use changes::{Setting, changed_settings, settings_of};
-pub use explain::{explain, vocabulary};
+pub use explain::{explain, explanations, vocabulary};
 pub use form::{Game, Prediction};
 pub use load::Scenario;
 pub use print::to_toml;
 #[cfg(test)]
 pub(crate) use problem::Finding;
 pub use problem::Problems;
+pub use renamed::{NameKind, RENAMED, Renamed, Warning};
 pub use schema::schema;
-pub use words::nearest;
+pub use words::{Explanation, nearest};

@@ -6,6 +6,7 @@ use retrial_plan::Plan;
 
 use super::form::{Game, Prediction, VERSION};
 use super::problem::{Findings, Place, Problems, Source};
+use super::renamed::{Uses, Warning};
 use super::stages::plan;
 use super::tree::{self, Entry, Table, Value};
 use super::variants::{self, Variant};
@@ -30,6 +31,8 @@ pub struct Scenario {
     pub seeds: RangeInclusive<u64>,
     pub plan: Arc<Plan>,
     pub variants: Vec<Variant>,
+    /// The deprecated spellings that the file and the overrides use.
+    pub warnings: Vec<Warning>,
 }
 
 impl Scenario {
@@ -49,7 +52,9 @@ impl Scenario {
     ) -> Result<Scenario, Problems> {
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         let mut sources = vec![Source { shown: file.to_owned(), text: text.to_owned() }];
-        let sets = overrides.iter().map(|set| Source { shown: "--set".into(), text: set.clone() });
+        let sets = overrides
+            .iter()
+            .map(|set| Source { shown: Source::OVERRIDE.into(), text: set.clone() });
         sources.extend(sets);
         load(name, &mut sources).map_err(|found| Problems::new(sources, found))
     }
@@ -98,7 +103,11 @@ fn load(name: &str, sources: &mut [Source]) -> Result<Scenario, Findings> {
     if !has_known_version(&root, start, &mut found) {
         return Err(found);
     }
-    let sets = overrides(sources, &mut found);
+    let mut sets = overrides(sources, &mut found);
+    let mut deprecated = Uses::default();
+    for tree in sets.iter_mut().chain([&mut root]) {
+        deprecated.respell(tree);
+    }
     variants::lay_checked(&mut root, &sets, &mut found);
     let base = plan(root.clone(), name, &mut found);
     let mut variants = variants::all(&root, &sets, name, &mut found);
@@ -123,6 +132,7 @@ fn load(name: &str, sources: &mut [Source]) -> Result<Scenario, Findings> {
         seeds: about.seeds.map_or(seed..=seed, |seeds| seeds.0),
         plan: Arc::new(plan),
         variants,
+        warnings: deprecated.into_warnings(sources),
     })
 }
 
@@ -155,20 +165,12 @@ fn has_known_version(root: &Table, start: Place, found: &mut Findings) -> bool {
 fn overrides(sources: &mut [Source], found: &mut Findings) -> Vec<Table> {
     let mut trees = Vec::new();
     for (index, source) in sources.iter_mut().enumerate().skip(1) {
-        if let Ok(tree) = tree::parse(index, &source.text) {
-            trees.push(tree);
-            continue;
-        }
-        let quoted = source.text.split_once('=').map(|(key, value)| {
-            let value = toml::Value::String(value.trim().to_owned());
-            format!("{}={value}", key.trim())
-        });
-        match quoted.map(|quoted| (tree::parse(index, &quoted), quoted)) {
-            Some((Ok(tree), quoted)) => {
-                source.text = quoted;
+        match tree::parse_override(index, &source.text) {
+            Some((tree, text)) => {
+                source.text = text;
                 trees.push(tree);
             }
-            _ => {
+            None => {
                 let place = Place { source: index, start: 0, end: source.text.len() };
                 found
                     .add(place, "expected a dotted key, `=` and a value")

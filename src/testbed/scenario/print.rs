@@ -8,7 +8,7 @@ use super::shape::{fold, short_name};
 use super::{form::VERSION, tree::NAMED};
 
 /// Keys whose tables have their own header. Other tables are inline.
-const SECTIONS: [&str; 4] = ["app", "config", "member", "behaviour"];
+const SECTIONS: [&str; 4] = ["app", "config", "member", "historical-bugs"];
 
 /// Returns a scenario file that loads as this plan.
 pub fn to_toml(plan: &Plan) -> String {

@@ -76,6 +76,16 @@ pub(super) struct Source {
     pub text: String,
 }
 
+impl Source {
+    /// The name under which a command-line override is shown.
+    pub(super) const OVERRIDE: &str = "--set";
+
+    /// Returns the 1-based number of the line that contains this byte offset.
+    pub(super) fn line_at(&self, offset: usize) -> usize {
+        self.text[..offset].matches('\n').count() + 1
+    }
+}
+
 /// All problems of a scenario, in the order of the file. Never empty.
 ///
 /// `Display` writes them like rustc's errors: an excerpt for each, and their number in the last line.
@@ -121,7 +131,7 @@ impl Problems {
             let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
             Finding {
                 file: source.shown.clone(),
-                line: before.matches('\n').count() + 1,
+                line: source.line_at(problem.place.start),
                 column: before[line_start..].chars().count() + 1,
                 message: problem.message.clone(),
                 help: problem.help.clone(),

@@ -255,7 +255,7 @@ impl Error for Mistake {
     }
 
     fn duplicate_field(key: &'static str) -> Self {
-        Mistake::custom(format!("`{key}` is said in two ways"))
+        Mistake::custom(format!("`{key}` is given twice, under different spellings"))
     }
 }
 

@@ -195,6 +195,18 @@ pub(super) fn parse(source: usize, text: &str) -> Result<Table, Findings> {
     Ok(root)
 }
 
+/// Parses a `--set` argument, `KEY=VALUE`. A value that is not valid TOML is taken as a string.
+///
+/// Returns the tree and the text to which its positions refer, or `None` if the argument is malformed.
+pub(super) fn parse_override(source: usize, text: &str) -> Option<(Table, String)> {
+    if let Ok(tree) = parse(source, text) {
+        return Some((tree, text.to_owned()));
+    }
+    let (key, value) = text.split_once('=')?;
+    let quoted = format!("{}={}", key.trim(), toml::Value::String(value.trim().to_owned()));
+    Some((parse(source, &quoted).ok()?, quoted))
+}
+
 struct Builder<'t> {
     source: usize,
     text: &'t str,

@@ -14,7 +14,7 @@ const SECTIONS: [&str; 10] = [
     "run",
     "network",
     "cluster",
-    "behaviour",
+    "historical-bugs",
     "topics",
     "producers",
     "groups",

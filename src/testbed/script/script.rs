@@ -306,10 +306,12 @@ impl Script {
             "resumes" => self.event(node, MachineEvent::Resumed),
             // A fault by its name in saved histories; `lies` is the commonest.
             "lies" | "suffers" => {
-                // `suffers sever billing/1 -> b1`: a fault on a link
+                // `suffers network-partition billing/1 -> b1`: a fault on a link
                 let name = words.first().copied().unwrap_or("lying-disk");
                 let fault: FaultKind = serde_json::from_value(name.into()).unwrap();
-                let what = if words.is_empty() { name.into() } else { words.join(" ").into() };
+                let what = if words.is_empty() { name.to_owned() } else { words.join(" ") };
+                let what =
+                    fault.recorded(&what.replace("network-partition", "network partition")).into();
                 self.event(node, MachineEvent::Fault { fault, what });
             }
             "recovers" => {

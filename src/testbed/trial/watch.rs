@@ -161,7 +161,7 @@ fn name_of_group(change: &GroupChange) -> Option<EventName> {
         GenerationFormed { .. } | Reconciling { .. } => EventName::Rebalancing,
         Generation { .. } => EventName::Rebalanced,
         OffsetsCommitted { .. } | OffsetsPending { .. } => EventName::OffsetsAccepted,
-        CommitRejected { .. } => EventName::OffsetsRefused,
+        CommitRejected { .. } => EventName::OffsetsRejected,
         OffsetsRemoved { .. } => EventName::OffsetsRemoved,
         Acquired { .. } => EventName::Acquired,
         Settled { .. } => EventName::Settled,
@@ -172,7 +172,7 @@ fn name_of_group(change: &GroupChange) -> Option<EventName> {
 fn name_of_transaction(change: &TransactionChange) -> Option<EventName> {
     match change {
         TransactionChange::Decided { .. } => Some(EventName::TransactionDecided),
-        TransactionChange::MarkerRefused { .. } => Some(EventName::MarkerRefused),
+        TransactionChange::MarkerRefused { .. } => Some(EventName::MarkerRejected),
         _ => None,
     }
 }
@@ -206,9 +206,9 @@ fn name_of_replica(partition: &TopicPartition, change: &ReplicaChange) -> Option
         ReplicaChange::Follows { .. } => EventName::Follows,
         ReplicaChange::HighWatermark { .. } => EventName::HighWatermarkMoved,
         ReplicaChange::Diverged { .. } => EventName::Diverged,
-        ReplicaChange::IsrChangeAsked { .. } => EventName::IsrChangeAsked,
+        ReplicaChange::IsrChangeAsked { .. } => EventName::IsrChangeRequested,
         ReplicaChange::IsrChangeRefused | ReplicaChange::IsrConfirmed { .. } => {
-            EventName::IsrChangeAnswered
+            EventName::IsrChangeCompleted
         }
     })
 }
@@ -220,7 +220,7 @@ fn name_of_decision(change: &PartitionChange) -> Option<EventName> {
             EventName::Elected
         }
         PartitionChange::IsrShrunk { .. } => EventName::IsrShrunk,
-        PartitionChange::IsrGrown { .. } => EventName::IsrGrown,
+        PartitionChange::IsrGrown { .. } => EventName::IsrExpanded,
         PartitionChange::Elected { leader: None, .. } => EventName::Leaderless,
         PartitionChange::Elected { .. } => return None,
         PartitionChange::Created { .. } => EventName::Created,

@@ -152,7 +152,7 @@ fn make_again(plan: &mut Plan, rng: &mut TestRng) {
 }
 
 pub(super) fn quorum(plan: &mut Plan, rng: &mut TestRng) {
-    plan.cluster.controllers = Controllers::Apart(one_of(&[3, 3, 5], rng));
+    plan.cluster.controllers = Controllers::Dedicated(one_of(&[3, 3, 5], rng));
     plan.cluster.config.extend(config(&[
         ("controller.quorum.fetch.timeout.ms", "400"),
         ("controller.quorum.election.timeout.ms", "150"),

@@ -45,7 +45,7 @@ pub(super) fn handovers(plan: &mut Plan, rng: &mut TestRng) {
 /// Leaves a pipeline with so many members and short sessions, and returns the storm for it.
 fn busy_pipeline(plan: &mut Plan, members: u32, rng: &mut TestRng) -> Storm {
     plan.steps.clear();
-    plan.cluster.controllers = Controllers::Apart(1);
+    plan.cluster.controllers = Controllers::Dedicated(1);
     plan.groups.shift_remove(SINK);
     plan.expectations
         .retain(|claim| !matches!(claim, Expectation::Guarantee { of, .. } if of == SINK));
@@ -70,7 +70,8 @@ fn busy_pipeline(plan: &mut Plan, members: u32, rng: &mut TestRng) -> Storm {
         groups::with_consumer_protocol(plan);
         plan.cluster.config.extend(config(&[("group.consumer.session.timeout.ms", "1500")]));
     }
-    let is_first = plan.behaviour.changed().any(|(switch, _)| switch.key == "transaction-version");
+    let is_first =
+        plan.historical_bugs.changed().any(|(switch, _)| switch.key == "transaction-version");
     let storm = storm(plan, OF_MEMBERS, &[OF_GROUPS, OF_TRANSACTIONS].concat());
     let member_events = &[EventName::OffsetsSent, EventName::OffsetsSent, EventName::Polled];
     Storm { has_late_packets: !is_first, member_events, ..storm }
@@ -112,7 +113,7 @@ fn of_members(plan: &Plan, gusts: &[Gust]) -> Storm {
 
 /// Keeps the faults of the campaign `groups`. At the end a topic may grow or appear, and no later rebalance makes up for a mistake.
 fn shake_group(plan: &mut Plan, gusts: &[Gust], rng: &mut TestRng) {
-    plan.cluster.controllers = Controllers::Apart(1);
+    plan.cluster.controllers = Controllers::Dedicated(1);
     of_members(plan, gusts).add_to(plan, rng);
     plan.producers[0].records = 140;
     except(&mut plan.expectations, &[Guarantee::LagDrains], &[Exemption::StaleCommit]);
@@ -138,7 +139,7 @@ fn shake_group(plan: &mut Plan, gusts: &[Gust], rng: &mut TestRng) {
 
 pub(super) fn queue(plan: &mut Plan, rng: &mut TestRng) {
     plan.steps.clear();
-    plan.cluster.controllers = Controllers::Apart(1);
+    plan.cluster.controllers = Controllers::Dedicated(1);
     plan.producers.truncate(1);
     plan.producers[0].records = 150;
     plan.producers[0].every = up_to(100);

@@ -84,7 +84,7 @@ pub(super) fn hurry(plan: &mut Plan, rng: &mut TestRng) {
 /// Returns three brokers with a controller apart, and one topic.
 pub(super) fn plain() -> Plan {
     let settings = config(&[("group.initial.rebalance.delay.ms", "100")]);
-    let mut plan = blank("a storm", cluster(3, Controllers::Apart(1), settings), LOAD_MS, 4);
+    let mut plan = blank("a storm", cluster(3, Controllers::Dedicated(1), settings), LOAD_MS, 4);
     plan.topics.insert(topic_name(0), topic(1, 3));
     plan
 }
@@ -147,7 +147,7 @@ pub(super) fn add_reader(
     plan.groups.insert(name.to_owned(), group);
     use Guarantee::*;
     let claims =
-        [ProcessedAtLeastOnce, MonotonePolls, PositionsFollowCommits, CommittedReadsStable];
+        [ProcessedAtLeastOnce, MonotonicPolls, PositionsFollowCommits, CommittedReadsStable];
     plan.expectations.extend(claims.map(|guarantee| holds(guarantee, name)));
     if plan.has_transactions() {
         plan.expectations.push(holds(ReadCommitted, name));

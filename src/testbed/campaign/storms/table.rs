@@ -27,41 +27,41 @@ macro_rules! storms {
 }
 
 storms! {
-    STORM_REPLICATION "storm-replication"
-        "acknowledged records stay and are read once, while leaders change all the time"
+    STORM_REPLICATION "stress-replication"
+        "acknowledged records survive and are read once, under constant leader changes"
         Just(plain()), replication, &[LeaderMoved, Diverged, RetryWasDuplicate, PowerLost];
-    STORM_PRODUCERS "storm-producers"
-        "a producer says truly what became of each record, while its batches expire and their answers are lost"
+    STORM_PRODUCERS "stress-producers"
+        "a producer reports the true outcome of each send, while batches expire and responses are lost"
         Just(plain()), producers, &[SendOutcomeUnknown, RetryWasDuplicate];
-    STORM_CLEANUP "storm-cleanup"
-        "compaction, retention and operators remove only what they may, while leaders change all the time"
+    STORM_CLEANUP "stress-cleanup"
+        "compaction, retention and admin operations delete only what they may, under constant leader changes"
         Just(plain()), cleanup, &[Compacted, LeaderMoved, PositionReset, TopicDeletedWhileDown];
-    STORM_TRANSACTIONS "storm-transactions"
-        "transactions that overlap stay whole and isolated, while leaders and coordinators change all the time"
+    STORM_TRANSACTIONS "stress-transactions"
+        "overlapping transactions stay atomic and isolated, under constant leader and coordinator changes"
         Just(plain()), transactions, &[TransactionsOverlapped, TransactionCoordinatorMoved, Compacted];
-    STORM_ZOMBIES "storm-zombies"
-        "the same with producers that are replaced, time out, and send requests that arrive late"
+    STORM_ZOMBIES "stress-zombies"
+        "transactions stay atomic and isolated, while producers are replaced, time out and send late requests"
         Just(plain()), zombies, &[TransactionTakenOver, TransactionTimedOut];
-    STORM_LATE_REQUESTS "storm-late-requests"
-        "the same with batches, verifications and markers that arrive when their transaction has ended"
+    STORM_LATE_REQUESTS "stress-late-requests"
+        "transactions stay atomic and isolated, while batches, verifications and markers arrive after their end"
         Just(plain()), late_requests, &[SendOutcomeUnknown, TransactionCoordinatorMoved];
-    STORM_HANDOVERS "storm-handovers"
-        "a pipeline has each effect once, while its members stand still or die in the middle of their transactions"
+    STORM_HANDOVERS "stress-pipeline-stalls"
+        "a pipeline has each effect exactly once, while members stall or crash in mid-transaction"
         pipelines::plans(), handovers, &[SessionExpired];
-    STORM_PIPELINES "storm-pipelines"
-        "a pipeline has each effect once, while its members and coordinators change all the time"
+    STORM_PIPELINES "stress-pipelines"
+        "a pipeline has each effect exactly once, under constant membership and coordinator changes"
         pipelines::plans(), pipeline, &[TransactionCoordinatorMoved, SessionExpired];
-    STORM_GROUPS "storm-groups"
-        "a group processes every record, while its members and its coordinator change all the time"
+    STORM_GROUPS "stress-groups"
+        "a group processes every record, under constant membership and coordinator changes"
         groups::plans(), group, &[CoordinatorLostInRebalance, AddedPartitionAssigned];
-    STORM_CLASSIC_GROUPS "storm-classic-groups"
-        "the same with the classic protocol, and members that die in the middle of slow rebalances"
+    STORM_CLASSIC_GROUPS "stress-classic-groups"
+        "a classic group processes every record, while members crash during slow rebalances"
         groups::classic_plans(), classic_group, &[RebalanceWithinRebalance, AddedPartitionAssigned];
-    STORM_QUEUES "storm-queues"
-        "a share group processes every record, while leaders and coordinators change all the time"
+    STORM_QUEUES "stress-queues"
+        "a share group processes every record, under constant leader and coordinator changes"
         queues::plans(), queue, &[LeaderMoved, DeliveredTwice];
-    STORM_QUORUM "storm-quorum"
-        "no committed metadata is lost, while the voters elect one controller after the other"
+    STORM_QUORUM "stress-quorum"
+        "no committed metadata is lost, under constant controller elections"
         Just(plain()), quorum, &[ControllerMoved, PowerLost];
 }
 

@@ -53,7 +53,7 @@ const AGAIN: &str = "
     billing/1 polls 0
     billing/1 processes 0
     b1 accepts billing/1 orders-0@1
-    billing/1 suffers sever billing/1 -> b1
+    billing/1 suffers network-partition billing/1 -> b1
     b1 removes billing/1
     billing/2 starts 1 committed
     billing/2 polls 1
@@ -61,13 +61,13 @@ const AGAIN: &str = "
     billing/1 polls 1
     billing/1 processes 1
     = reprocessed-after-rebalance billing processed-at-most-once 0@1
-    - sever billing/1 -> b1
+    - network partition billing/1 -> b1
     - b1 removed billing/1 from billing: no heartbeat within session.timeout.ms
     - billing/2 started orders-0 at the committed offset, 1
     - billing/2 processed orders-0@1
     - billing/1 processed orders-0@1 again
     The same happens after a pause.
-    * billing/1 suffers sever billing/1 -> b1 => billing/1 pauses
+    * billing/1 suffers network-partition billing/1 -> b1 => billing/1 pauses
     = reprocessed-after-rebalance billing processed-at-most-once 0@1
     - billing/1 was paused
     - ...
@@ -146,7 +146,7 @@ const AGAIN: &str = "
     billing/1 processes 0
     billing/1 errs NoAnswer payments did not answer its call
     billing/1 processes 0
-    = answer-lost billing processed-at-most-once effect-at-most-once 0@0
+    = response-lost billing processed-at-most-once effect-at-most-once 0@0
     - ...
     - billing/1 got NoAnswer: payments did not answer its call
     * billing/1 errs NoAnswer payments did not answer its call =>
@@ -348,11 +348,11 @@ const REFUSED: &str = "
     * shop resumes => shop resumes; wait 130000
     = no-leader shop writes-accepted
     It was cut off.
-    * shop pauses => shop suffers sever shop -> b1
+    * shop pauses => shop suffers network-partition shop -> b1
     * shop resumes =>
     = no-leader shop writes-accepted
     - shop#0 was sent
-    - sever shop -> b1
+    - network partition shop -> b1
     - shop gave up with TimeoutException
 
     # the only broker stopped because its disk was full, and its clients forgot the topic's partitions

@@ -135,7 +135,7 @@ const STORIES: &str = "
     billing/1 processes 2..3
     billing/1 commits 4
     log 0..3
-    = holds billing processed-exactly-once effect-exactly-once no-commit-passes-unprocessed monotone-polls
+    = holds billing processed-exactly-once effect-exactly-once no-commit-passes-unprocessed monotonic-polls
     = holds billing no-skip lag-drains
 
     # the same work by the next owner breaks at most once
@@ -262,7 +262,7 @@ const STORIES: &str = "
     # nothing processed, acked or committed is unknown
     log orders-0@
     = unknown billing processed-at-most-once processed-at-least-once processed-exactly-once effect-at-most-once
-    = unknown billing effect-at-least-once no-commit-passes-unprocessed monotone-polls no-skip topic-order
+    = unknown billing effect-at-least-once no-commit-passes-unprocessed monotonic-polls no-skip topic-order
     = unknown billing one-owner
 
     # an unacked record is owed to no group

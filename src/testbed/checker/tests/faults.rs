@@ -32,7 +32,7 @@ fn crashes_are_classified_by_loss_and_machine() {
 #[test]
 fn every_kind_of_fault_has_a_description() {
     for (kind, words) in [
-        ("sever", "severed links"),
+        ("network-partition", "network partitions"),
         ("hold", "held links"),
         ("delay", "slow links"),
         ("reset", "reset connections"),

@@ -12,23 +12,23 @@ const STORIES: &str = "
     billing/1 starts 0 committed
     billing/1 polls 0..2
     billing/1 polls 1
-    = unexplained billing monotone-polls 0@1
+    = unexplained billing monotonic-polls 0@1
     ! billing/1 received orders-0@1 after 2
 
     # going back is fine after a seek, a new assignment or a restart
     billing/1 polls 0..2
     billing/1 starts 1 seek
     billing/1 polls 1..3
-    = holds billing monotone-polls
+    = holds billing monotonic-polls
     * billing/1 starts 1 seek => billing/1 gives-up orders-0; billing/1 starts 1 committed
-    = holds billing monotone-polls
+    = holds billing monotonic-polls
     * billing/1 starts 1 seek => billing/1 loses orders-0
-    = holds billing monotone-polls
+    = holds billing monotonic-polls
     * billing/1 starts 1 seek => billing/1 crashes
-    = holds billing monotone-polls
+    = holds billing monotonic-polls
     Another member has its own positions.
     * billing/1 starts 1 seek; billing/1 polls 1..3 => billing/2 polls 0..2; billing/1 polls 3
-    = holds billing monotone-polls
+    = holds billing monotonic-polls
 
     # a gap in the deliveries is a skip if the log has records there
     billing/1 starts 0 committed

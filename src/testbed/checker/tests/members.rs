@@ -13,12 +13,12 @@ fn a_member_that_was_removed_gives_its_partitions_up() {
         billing/1 loses orders-0
         b1 admits m-2 billing/1
         billing/1 joins 3 orders-0
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * billing/1 loses orders-0 =>
-        = not-revoked cluster protocol-kept 0@0
+        = not-revoked cluster protocol-conformance 0@0
         Its old membership may go on after all.
         * billing/1 loses orders-0; b1 admits m-2 billing/1 =>
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         ",
     );
 }
@@ -32,9 +32,9 @@ fn a_stable_group_rebalances_when_it_loses_a_member() {
         b1 generation 1 billing/1=orders-0 billing/2=orders-1
         step 0 b1 removes billing/1; b1 rebalances timeout
         b1 admits m-2 billing/1
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * step 0 b1 removes billing/1 => b1 removes billing/1; step 0 b1 pauses
-        = no-owner cluster protocol-kept
+        = no-owner cluster protocol-conformance
         ",
     );
 }
@@ -50,13 +50,13 @@ fn a_commit_does_not_outlive_its_generation() {
         b1 rebalances join
         b1 generation 2 billing/1=orders-1 billing/2=orders-0
         b1 refuses billing/1
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * b1 refuses billing/1 => b1 accepts billing/1 orders-0@1
-        = unfenced-commit cluster protocol-kept
+        = unfenced-commit cluster protocol-conformance
         * 2 billing/1=orders-1 billing/2=orders-0; b1 refuses billing/1 => 2; b1 accepts billing/1 orders-0@1
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * b1 refuses billing/1 => billing/1 tries-to-commit 1; b1 accepts billing/1 orders-0@1
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         ",
     );
 }
@@ -73,14 +73,14 @@ fn an_offset_does_not_outlive_its_topic() {
         b1 applies 9
         b1 forgets orders-0
         billing/1 commits refunds-0@1
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * b1 forgets orders-0 =>
-        = wrong-committed-offset cluster protocol-kept 0@1
+        = wrong-committed-offset cluster protocol-conformance 0@1
         It does not know of the deletion yet, or its write may have failed.
         * b1 applies 9; b1 forgets orders-0 => b1 applies 8
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * b1 forgets orders-0 => c shrinks O b1
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         ",
     );
 }
@@ -98,11 +98,11 @@ fn a_member_that_has_a_partition_gets_its_records() {
         wait 60000
         still billing is behind
         log 0..1
-        = wrong-records-polled cluster protocol-kept 0@1
+        = wrong-records-polled cluster protocol-conformance 0@1
         * billing/1 starts 0 committed; billing/1 polls 0 =>
-        = no-owner cluster protocol-kept 0@0
+        = no-owner cluster protocol-conformance 0@0
         * billing/1 polls 0 => billing/1 polls 0; billing/1 fails-on 0
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
 
         # a member is fenced, and its program polls on
         shop acks 0
@@ -129,13 +129,13 @@ fn a_partition_that_a_member_keeps_has_its_position_and_its_offset() {
         billing/1 polls 0..1
         billing/1 joins 2 orders-0
         log 0..1
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * log 0..1 => billing/1 starts 0 committed; log 0..1
-        = position-given-up cluster protocol-kept 0@2
+        = spurious-reset cluster protocol-conformance 0@2
         * log 0..1 => b1 forgets orders-0; log 0..1
-        = wrong-committed-offset cluster protocol-kept 0@0
+        = wrong-committed-offset cluster protocol-conformance 0@0
         * log 0..1 => b1 generation 2; b1 forgets orders-0; log 0..1
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         ",
     );
 }
@@ -150,12 +150,12 @@ fn a_partition_moves_only_when_its_owner_has_given_it_up() {
         b1 reconciles 2 billing/1=orders-0 billing/1~orders-1 billing/2=
         billing/1 gives-up orders-1
         b1 reconciles 2 billing/1=orders-0 billing/2=orders-1
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * billing/1 gives-up orders-1 =>
-        = not-revoked cluster protocol-kept 1@0
+        = not-revoked cluster protocol-conformance 1@0
         A member that was removed may read on.
         * billing/1 gives-up orders-1; b1 reconciles 2 billing/1=orders-0 => b1 reconciles 3
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         ",
     );
 }
@@ -169,18 +169,18 @@ fn a_new_coordinator_loads_what_was_stored() {
         b1 generation 2 billing/1=orders-0 billing/2=orders-1
         b1 accepts billing/1 orders-0@1
         b2 loads 2 billing/1 billing/2 orders-0@1
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * loads 2 => loads 1
-        = generation-forgotten cluster protocol-kept
+        = generation-forgotten cluster protocol-conformance
         * loads 2 billing/1 billing/2 => loads 2 billing/1 billing/3
-        = generation-forgotten cluster protocol-kept
+        = generation-forgotten cluster protocol-conformance
         * billing/2 orders-0@1 => billing/2 orders-0@0
-        = wrong-committed-offset cluster protocol-kept 0@1
+        = wrong-committed-offset cluster protocol-conformance 0@1
         * billing/2 orders-0@1 => billing/2
-        = wrong-committed-offset cluster protocol-kept 0@1
+        = wrong-committed-offset cluster protocol-conformance 0@1
         The old coordinator may have stored more than it has told.
         * b2 loads 2 billing/1 billing/2 orders-0@1 => billing/1 tries-to-commit 5; b2 loads 3 billing/1 orders-0@5
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
 
         # a transaction with offsets
         shop initialises till
@@ -188,15 +188,15 @@ fn a_new_coordinator_loads_what_was_stored() {
         b2 takes O 7@0 7@1:abort
         b2 leads O 1@2
         b2 loads 1
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * loads 1 => loads 1 7
-        = transaction-not-ended cluster protocol-kept
+        = transaction-not-ended cluster protocol-conformance
         The marker has not reached the new leader, or another batch is in its place.
         * 1@2; b2 loads 1 => 1@1; b2 loads 1 7
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * b2 takes O => b2 takes O 7@0..1; b1 takes O
         * loads 1 => loads 1 7
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         ",
     );
 }

@@ -11,16 +11,16 @@ fn answers_before_replication_are_mistakes() {
         b1 shows 1
         shop acks 0
         log 0
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * b1 shows 1 =>
-        = answered-early cluster protocol-kept 0@0
+        = acknowledged-early cluster protocol-conformance 0@0
         ! shop#0 was acked at orders-0@0, above the high watermark
         A single replica reports no high watermark.
         * b1,b2,b3 => b1
         * b1 shows 1 =>
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * shop acks 0 => shop sends shop#0; shop is-refused shop#0
-        = wrong-answer cluster protocol-kept 0@0
+        = wrong-send-result cluster protocol-conformance 0@0
 
         # a commit
         c makes O b1,b2,b3
@@ -30,9 +30,9 @@ fn answers_before_replication_are_mistakes() {
         b1 writes O 1 0
         b1 shows O 2
         billing/1 commits 5
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * b1 shows O 2 =>
-        = answered-early cluster protocol-kept
+        = acknowledged-early cluster protocol-conformance
 
         # the end of a transaction
         c makes T b1,b2,b3
@@ -42,9 +42,9 @@ fn answers_before_replication_are_mistakes() {
         b1 writes T 0 0
         b1 shows T 1
         shop ends commit
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * b1 shows T 1 =>
-        = answered-early cluster protocol-kept
+        = acknowledged-early cluster protocol-conformance
         ",
     );
 }
@@ -64,20 +64,20 @@ fn a_poll_has_the_records_at_its_position() {
         billing/1 processes 0..2
         billing/1 commits 3
         log 0..2
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         The program is not to blame for the record that it never got.
         * polls 0..1 => polls 0
         * processes 0..2 => processes 0 2
-        = wrong-records-polled cluster protocol-kept 0@1
+        = wrong-records-polled cluster protocol-conformance 0@1
         = wrong-records-polled billing processed-at-least-once 0@1
         * polls 2 => polls 1..2
-        = wrong-records-polled cluster protocol-kept 0@1
+        = wrong-records-polled cluster protocol-conformance 0@1
         * polls 2 => polls 2..3
-        = read-above-high-watermark cluster protocol-kept 0@3
+        = read-above-high-watermark cluster protocol-conformance 0@3
         * billing/1 polls 2 => billing/1 errs OffsetOutOfRangeException; billing/1 starts 0 reset-to-earliest
-        = position-given-up cluster protocol-kept 0@2
+        = spurious-reset cluster protocol-conformance 0@2
         * billing/1 polls 2 => b1 expires 3; billing/1 errs OffsetOutOfRangeException; billing/1 starts 3 reset-to-earliest
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
 
         # a transaction is open while another one is committed
         reads-committed
@@ -87,12 +87,12 @@ fn a_poll_has_the_records_at_its_position() {
         billing/1 polls 1
         log 0..1 end=4
         b1 holds orders-0 4 7@0 8@1 8@2:commit 7@3:abort
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * b1 shows 4 => b1 shows 3
-        = read-past-open-transaction cluster protocol-kept 0@1
+        = read-past-open-transaction cluster protocol-conformance 0@1
         ! billing/1 got orders-0@1 while the transaction from offset 0 was open
         * 8@2:commit => 8@2:abort
-        = abort-not-skipped cluster protocol-kept 0@1
+        = abort-not-skipped cluster protocol-conformance 0@1
         ",
     );
 }
@@ -108,11 +108,11 @@ fn what_nothing_else_explains_is_told_as_the_mistake_of_its_component() {
         log 0 end=2
         = unexplained shop acked-records-survive 0@1
         * b1 syncs 1 => b1 recognises 1
-        = taken-for-duplicate shop acked-records-survive 0@1
+        = false-duplicate shop acked-records-survive 0@1
         * log 0 => b1 compacts 2; log 0
         = removed-by-compaction shop acked-records-survive 0@1
         * log 0 end=2 => log 0=shop#1 end=2
-        = wrong-answer shop acked-records-survive 0@1
+        = wrong-send-result shop acked-records-survive 0@1
 
         # an operator deletes the first record
         deletes-before-1
@@ -167,9 +167,9 @@ fn what_nothing_else_explains_is_told_as_the_mistake_of_its_component() {
         b1 lacks-marker till orders-0 InvalidProducerEpochException
         still shop has not sent everything
         log 0
-        = transaction-not-ended cluster protocol-kept
+        = transaction-not-ended cluster protocol-conformance
         * still => b1 gets-marker till orders-0; still
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
 
         # a member passes max.poll.interval.ms once
         shop acks 0
@@ -208,15 +208,15 @@ fn a_confirmation_needs_something_written() {
         shop sends shop#0
         shop hears-of 0
         log 0
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * hears-of 0 => hears-of 3=shop#0
-        = wrong-answer cluster protocol-kept 0@3
+        = wrong-send-result cluster protocol-conformance 0@3
         ! shop#0 was acked at orders-0@3, and is at offset 0
         * hears-of 0 => hears-of -1=shop#0
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * hears-of 0 => hears-of -1=shop#0
         * log 0 => log 0=shop#9
-        = wrong-answer cluster protocol-kept 0@0
+        = wrong-send-result cluster protocol-conformance 0@0
 
         # a transaction has nothing but offsets
         c makes T b1,b2,b3
@@ -227,9 +227,9 @@ fn a_confirmation_needs_something_written() {
         b1 writes T 1 0
         b1 shows T 2
         billing/1 ends commit
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * b1 writes T 1 0 =>
-        = wrong-outcome cluster protocol-kept
+        = wrong-outcome cluster protocol-conformance
 
         # the controller confirms an ISR
         c makes b1,b2,b3
@@ -237,9 +237,9 @@ fn a_confirmation_needs_something_written() {
         b1 asks-without b3
         b1 shows M 2
         b1 confirms b1,b2 1
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * b1 shows M 2 =>
-        = answered-early cluster protocol-kept 0@0
+        = acknowledged-early cluster protocol-conformance 0@0
         ",
     );
 }
@@ -256,15 +256,15 @@ fn a_transaction_takes_nothing_after_its_end() {
         till initialises till
         shop tries-to commit
         log 0
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * shop tries-to commit => shop acks 1
-        = not-fenced cluster protocol-kept 0@1
+        = not-fenced cluster protocol-conformance 0@1
         * shop tries-to commit => shop ends commit
-        = not-fenced cluster protocol-kept 0@0
+        = not-fenced cluster protocol-conformance 0@0
         Of two that start together, the first to hear may be the later one.
         * shop tries-to commit => shop acks 1
         * till boots =>
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
 
         # epochs rise in a log
         shop initialises till
@@ -272,14 +272,14 @@ fn a_transaction_takes_nothing_after_its_end() {
         b1 takes 7@0/1 7@1:abort/2/5
         b1 takes 7@2/2 7@3:commit/2/5
         log 0 2 end=4
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * 7@2/2 => 7@2/1
-        = not-fenced cluster protocol-kept 0@2
+        = not-fenced cluster protocol-conformance 0@2
         * commit/2/5 => commit/2/4
-        = not-fenced cluster protocol-kept 0@3
+        = not-fenced cluster protocol-conformance 0@3
         ! b1 appended orders-0@3 for a coordinator that was replaced
         * b1 takes 7@2/2 => wait 60000; b1 takes 7@2/1
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
 
         # the coordinator aborts by itself
         shop initialises till
@@ -287,9 +287,9 @@ fn a_transaction_takes_nothing_after_its_end() {
         shop acks 0
         b1 decides till abort timeout
         shop tries-to commit
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * shop tries-to commit => shop ends commit
-        = wrong-outcome cluster protocol-kept 0@0
+        = wrong-outcome cluster protocol-conformance 0@0
 
         # a batch comes behind the marker
         shop initialises till
@@ -301,10 +301,10 @@ fn a_transaction_takes_nothing_after_its_end() {
         b1 takes 7@1
         log 1 end=2
         b1 holds orders-0 1 7@0:abort 7@1
-        = late-append cluster protocol-kept 0@1
+        = late-append cluster protocol-conformance 0@1
         With transaction version 1 it may slip into the next transaction.
         * shop ends abort => shop ends abort; shop opens
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         ",
     );
 }
@@ -326,13 +326,13 @@ fn a_marker_stays_as_long_as_its_records() {
         b1 compacts 2
         log 0 end=2
         b1 holds orders-0 2 7@0 7@1:commit
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * 2 7@0 7@1:commit => 0 7@0
-        = removed-by-compaction cluster protocol-kept 0@0
+        = removed-by-compaction cluster protocol-conformance 0@0
         A replica that was away has not got the marker. Kafka itself does that.
         * 2 7@0 7@1:commit => 0 7@0
         * copies 0..1 => copies 0
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         = marker-missed orders no-hanging-transaction 0@0
         ",
     );
@@ -346,13 +346,13 @@ fn a_group_is_given_all_of_its_work() {
         is-eager
         shop acks 0
         b1 generation 1 billing/1=orders-0 billing/2=orders-1
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * billing/2=orders-1 => billing/2=
-        = no-owner cluster protocol-kept 1@0
+        = no-owner cluster protocol-conformance 1@0
         Cooperative members leave a partition without an owner while it moves.
         * billing/2=orders-1 => billing/2=
         * is-eager =>
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
 
         # a share group allows two deliveries
         is-a-share-group
@@ -361,14 +361,14 @@ fn a_group_is_given_all_of_its_work() {
         b1 locks 0 billing/1 1
         b1 unlocks 0 billing/1 released
         log 0
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * unlocks 0 billing/1 released => archives 0 billing/1 released 1
-        = wrong-share-state cluster protocol-kept 0@0
+        = wrong-share-state cluster protocol-conformance 0@0
         = wrong-share-state billing processed-at-least-once 0@0
         * b1 unlocks 0 billing/1 released => billing/1 is-told 0 accepted; b2 serves 0 committed; b2 locks 0 billing/2 1
         = wrong-share-state billing acknowledged-is-final 0@0
         * b1 unlocks 0 billing/1 released => b1 unlocks 0 billing/1 accepted; billing/1 is-told 0 released
-        = wrong-share-state cluster protocol-kept 0@0
+        = wrong-share-state cluster protocol-conformance 0@0
         ",
     );
 }
@@ -382,14 +382,14 @@ fn each_replica_of_a_compacted_log_has_the_last_record_of_each_key() {
         shop acks 0..2
         b2 compacts 2
         b2 finds 0..2 0
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * finds 0..2 => finds 1..2
-        = removed-by-compaction cluster protocol-kept 0@0
+        = removed-by-compaction cluster protocol-conformance 0@0
         It may lack the end of the log, and a record that another one may have replaced.
         * finds 0..2 => finds 0..1
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * b2 finds 0..2 => till sends till#0; b2 finds 1..2
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
 
         # a marker stays for a minute
         compacts-orders
@@ -398,9 +398,9 @@ fn each_replica_of_a_compacted_log_has_the_last_record_of_each_key() {
         shop acks 2
         b2 compacts 2
         b2 finds 2 0
-        = removed-by-compaction cluster protocol-kept 0@1
+        = removed-by-compaction cluster protocol-conformance 0@1
         * b2 compacts => wait 60000; b2 compacts
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         ",
     );
 }
@@ -416,11 +416,11 @@ fn a_coordinator_that_aborts_a_transaction_raises_the_epoch() {
         shop acks 0
         b1 decides till abort timeout
         b1 takes 7@1:abort/4
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * abort/4 => abort/3
-        = not-fenced cluster protocol-kept 0@0
+        = not-fenced cluster protocol-conformance 0@0
         * timeout; b1 takes 7@1:abort/4 => asked; b1 takes 7@1:abort/3
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         ",
     );
 }
@@ -464,11 +464,11 @@ fn a_producer_sends_again_when_the_cluster_has_healed() {
         wait 4000
         {}
         log 0
-        = send-stuck cluster protocol-kept 0@0
+        = send-stuck cluster protocol-conformance 0@0
         * wait 4000 =>
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * log 0 => shop retries orders-0; log 0
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         ",
         expired.collect::<String>()
     ));
@@ -482,9 +482,9 @@ fn the_controller_takes_no_outdated_isr() {
         shop acks 0
         b1 asks-without b2 3
         b1 confirms b1,b3 4
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
         * b1,b3 4 => b1,b3 5
-        = not-fenced cluster protocol-kept 0@0
+        = not-fenced cluster protocol-conformance 0@0
         ",
     );
 }
@@ -503,10 +503,10 @@ fn a_consumer_is_not_blamed_for_its_broker() {
         billing/1 errs OffsetOutOfRangeException
         billing/1 starts 0 reset-to-earliest
         log 0..2
-        = position-given-up cluster protocol-kept 0@2
+        = spurious-reset cluster protocol-conformance 0@2
         A deposed leader may have said so.
         * billing/1 errs => b2 leads 1@3; billing/1 errs
-        = holds cluster protocol-kept
+        = holds cluster protocol-conformance
 
         # a poll leaves out the only record of a key
         compacts-orders
@@ -518,9 +518,9 @@ fn a_consumer_is_not_blamed_for_its_broker() {
         b2 compacts 3
         billing/1 polls 0 2
         log 0..2
-        = wrong-records-polled cluster protocol-kept 0@1
+        = wrong-records-polled cluster protocol-conformance 0@1
         * log 0..2 => b2 finds 0 0 + 2 0; log 0..2
-        = removed-by-compaction cluster protocol-kept 0@1
+        = removed-by-compaction cluster protocol-conformance 0@1
         ",
     );
 }

@@ -68,7 +68,7 @@ proptest! {
         story.is(&[
             "holds billing processed-at-most-once processed-at-least-once processed-exactly-once",
             "holds billing effect-at-most-once effect-at-least-once effect-exactly-once",
-            "holds billing no-commit-passes-unprocessed monotone-polls one-owner no-skip",
+            "holds billing no-commit-passes-unprocessed monotonic-polls one-owner no-skip",
             "holds billing lag-drains group-settles",
             "holds orders partition-order no-duplicate-append offsets-agree",
             "holds shop acked-records-survive",
@@ -108,7 +108,7 @@ proptest! {
         dropped.is(&["violated billing no-skip"]);
         let mut swapped = story;
         swapped.lines.swap(PROLOGUE + 3 * batch, PROLOGUE + 3 * batch + 3);
-        swapped.is(&["violated billing monotone-polls"]);
+        swapped.is(&["violated billing monotonic-polls"]);
     }
 
     #[test]

@@ -163,15 +163,15 @@ const UNKNOWN: &str = "
     billing/1 polls 0
     billing/1 processes 0
     log 0
-    = holds billing processed-exactly-once monotone-polls
+    = holds billing processed-exactly-once monotonic-polls
     * log 0 => billing/1 is-unsure effects; log 0
     = unknown billing processed-exactly-once effect-at-most-once
-    = holds billing monotone-polls
+    = holds billing monotonic-polls
     * log 0 => billing/1 is-unsure positions; log 0
-    = unknown billing monotone-polls no-skip
+    = unknown billing monotonic-polls no-skip
     = holds billing processed-exactly-once
     * log 0 => billing/1 is-unsure positions; billing/1 polls 0; log 0
-    = rewound billing monotone-polls 0@0
+    = rewound billing monotonic-polls 0@0
     * log 0 => shop is-unsure sends; log 0
     = unknown orders no-duplicate-append partition-order
     * billing/1 processes 0 => billing/1 is-misconfigured no such host
@@ -252,7 +252,7 @@ const CAUSES: &str = "
     = record-too-large billing effect-at-least-once 0@0
     * billing/1 polls 0 => billing/1 initialises app; billing/1 polls 0; billing/1 opens
     * billing/1 commits 1 => billing/1 ends abort; billing/1 commits 1; b1 holds refunds-0 2 7@0 7@1:abort
-    = offsets-apart billing effect-at-least-once no-commit-passes-unprocessed 0@0
+    = offsets-outside-transaction billing effect-at-least-once no-commit-passes-unprocessed 0@0
 
     # a client hangs
     is-a-program

@@ -1,6 +1,6 @@
 //! Tests what rebalances do to members, and the times that are measured around them.
 
-use retrial_plan::FactKind::{self, Moves, Overlap, Standstill, Unowned};
+use retrial_plan::FactKind::{self, LongestStall, Moves, Overlap, Unowned};
 use retrial_script::history_of;
 
 use super::judge_stories;
@@ -37,20 +37,20 @@ const STORIES: &str = "
     billing/1 joins 1 orders-0
     billing/2 joins 2 orders-0
     billing/1 commits 3
-    = zombie-commit billing losers-cannot-commit
+    = zombie-commit billing zombies-cannot-commit
     ! billing/1 committed for orders-0, which billing/2 had
     The commit was on its way before.
     * billing/2 joins => billing/1 tries-to-commit 3; billing/2 joins
-    = holds billing losers-cannot-commit
+    = holds billing zombies-cannot-commit
     * billing/1 commits => billing/1 joins 3 orders-0; billing/1 commits
-    = holds billing losers-cannot-commit
+    = holds billing zombies-cannot-commit
     The other member is the late one.
     * billing/1 joins 1 => billing/1 joins 3
-    = holds billing losers-cannot-commit
+    = holds billing zombies-cannot-commit
     * billing/1 commits => b1 generation 3; billing/1 commits
-    = excluded billing losers-cannot-commit
+    = excluded billing zombies-cannot-commit
     * billing/1 commits 3 =>
-    = unknown billing losers-cannot-commit
+    = unknown billing zombies-cannot-commit
 
     # a topic is created after kafkajs has looked for those of its pattern
     matches-once
@@ -113,5 +113,5 @@ fn the_times_between_and_beside_owners_are_measured() {
     let fact = |fact: FactKind, of: &str| measure(&index.model, fact, of, None, None).unwrap();
     assert_eq!([Unowned, Overlap, Moves].map(|it| fact(it, "billing")), [500, 3000, 2]);
     assert_eq!([Unowned, Overlap, Moves].map(|it| fact(it, "billing orders-0")), [0, 3000, 1]);
-    assert_eq!([Overlap, Standstill].map(|it| fact(it, "billing orders-1")), [0, 502]);
+    assert_eq!([Overlap, LongestStall].map(|it| fact(it, "billing orders-1")), [0, 502]);
 }

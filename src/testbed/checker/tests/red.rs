@@ -23,9 +23,9 @@ const STORIES: &str = "
     c makes b1,b2,b3
     b1 shows 1
     shop acks 0
-    = holds cluster protocol-kept
+    = holds cluster protocol-conformance
     * b1 shows 1 => b1 shows 0
-    = violated cluster protocol-kept
+    = violated cluster protocol-conformance
 
     # a group processes two records and commits them
     shop acks 0..1
@@ -40,7 +40,7 @@ const STORIES: &str = "
     left state Stable
     = holds billing processed-at-most-once processed-at-least-once processed-exactly-once effect-at-most-once
     = holds billing effect-at-least-once effect-exactly-once topic-order no-commit-passes-unprocessed
-    = holds billing positions-follow-commits monotone-polls one-owner no-skip lag-drains group-settles
+    = holds billing positions-follow-commits monotonic-polls one-owner no-skip lag-drains group-settles
     = holds orders partition-order no-duplicate-append offsets-agree
     = holds shop acked-records-survive
     * billing/1 commits 2 => billing/1 crashes; billing/1 starts 0 committed; billing/1 processes 1
@@ -80,7 +80,7 @@ const STORIES: &str = "
     * b1 accepts => b1 generation 1 billing/2=orders-0; b1 accepts
     = violated billing positions-follow-commits
     * polls 0..1 => polls 0..1 0
-    = violated billing monotone-polls
+    = violated billing monotonic-polls
     * billing/1 polls => billing/2 joins 1 orders-0; billing/1 polls
     = violated billing one-owner
     * polls 0..1 => polls 1
@@ -103,11 +103,11 @@ const STORIES: &str = "
     billing/2 crashes
     b1 admits m-2 billing/2
     billing/2 joins 2 orders-1
-    = holds billing one-owner losers-cannot-commit only-moved-partitions-stop static-members-keep-partitions
+    = holds billing one-owner zombies-cannot-commit only-moved-partitions-stop static-members-keep-partitions
     * billing/1~orders-1 billing/2= => billing/1~orders-1 billing/2=orders-1
     = violated billing one-owner
     * billing/1 commits => billing/2 joins 2 orders-1; billing/1 commits
-    = violated billing losers-cannot-commit
+    = violated billing zombies-cannot-commit
     * gives-up orders-1 => gives-up orders-0 orders-1
     = violated billing only-moved-partitions-stop
     * m-2 billing/2; billing/2 joins 2 orders-1 => m-2 billing/2; billing/2 joins 2
@@ -257,12 +257,12 @@ const STORIES: &str = "
     b1 advances 2
     billing/1 is-told 0..1 accepted
     log 0..1
-    = holds billing processed-exactly-once lag-drains one-holder acknowledged-is-final processed-in-order
+    = holds billing processed-exactly-once lag-drains one-lock-holder acknowledged-is-final processed-in-order
     = unknown billing one-owner no-skip positions-follow-commits
     * billing/1 polls 0..1 => b1 locks 1 billing/2 2; billing/1 polls 0..1
-    = violated billing one-holder
+    = violated billing one-lock-holder
     * billing/1 1 => billing/1 3
-    = violated billing one-holder
+    = violated billing one-lock-holder
     * log 0..1 => b2 serves 0 committed; b2 locks 0 billing/2 1; log 0..1
     = violated billing acknowledged-is-final
     = wrong-share-state billing acknowledged-is-final 0@0
@@ -301,7 +301,7 @@ const STORIES: &str = "
     = reprocessed-after-restart billing processed-at-most-once 0@0
     * b1 unlocks 0 billing/1 lock-expired; b1 locks 0 billing/2 2 => b2 serves 0 committed; b2 locks 0 billing/2 1
     = lock-lost billing processed-at-most-once 0@0
-    = holds billing one-holder
+    = holds billing one-lock-holder
     * lock-expired => accepted
     = unexplained billing processed-at-most-once 0@0
 

@@ -108,7 +108,7 @@ const PIPELINES: &str = "
     b1 holds refunds-0 4 7@0 7@1:commit 7@2 7@3:commit
     log 0
     log refunds-0@0=billing/1#0 refunds-0@2=billing/1#1 end=4
-    = offsets-apart billing effect-at-most-once 0@0
+    = offsets-outside-transaction billing effect-at-most-once 0@0
 
     # an owner that starts behind an open transaction repeats it
     produces

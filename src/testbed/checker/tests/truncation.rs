@@ -37,7 +37,7 @@ const STORIES: &str = "
     billing/1 polls 2..5
     billing/1 processes 2..5
     log 0..1 2=till#0 3=till#1 4=till#2 5=till#3
-    = holds billing processed-exactly-once no-commit-passes-unprocessed no-skip monotone-polls
+    = holds billing processed-exactly-once no-commit-passes-unprocessed no-skip monotonic-polls
     = holds billing positions-follow-commits
     A client that does not notice it skips what took the place of the lost records.
     * billing/1 starts 2 log-truncated =>

@@ -92,7 +92,7 @@ const REFUSED: &str = "
     - b1 waited for a replica in the ISR from here on
     - it was sent again after TimeoutException
     - shop gave up with TimeoutException
-    * b1 writes 1 0 => shop suffers sever shop -> b1
+    * b1 writes 1 0 => shop suffers network-partition shop -> b1
     = no-leader shop writes-accepted
     * b1 writes 1 0 => b1 writes 1 0; b1 shows 2
     = no-leader shop writes-accepted
@@ -111,7 +111,7 @@ const REFUSED: &str = "
     = not-replicated shop writes-accepted
     * b1 writes 0 0 => b1 writes 0 0; b1 pauses
     = no-leader shop writes-accepted
-    * b1 writes 0 0 => b1 writes 0 0; shop suffers sever b1 -> shop
+    * b1 writes 0 0 => b1 writes 0 0; shop suffers network-partition b1 -> shop
     = no-leader shop writes-accepted
 
     # the records of a transaction wait for the marker of the one before

@@ -84,7 +84,7 @@ pub(crate) fn why_again<'i, 'a>(case: &'i Case<'a>, record: Repetition<'i>) -> A
     if earlier.tenure.began.id == later.tenure.began.id {
         return match lost_answer(case, &done) {
             Some(event) => Again {
-                cause: Cause::AnswerLost,
+                cause: Cause::ResponseLost,
                 story: Some((event, [earlier.tenure, later.tenure])),
             },
             None if case.runs_programs(group) => match done[0].poll == done[1].poll {

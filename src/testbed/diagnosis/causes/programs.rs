@@ -68,7 +68,7 @@ fn why_aborted(
     let mut calls = case.group(group).commit_calls.iter();
     let is_apart =
         calls.any(|call| call.invoked < commit && call.ended.is_none_or(|(end, _)| commit <= end));
-    let cause = if is_apart { Cause::OffsetsApart } else { Cause::NotRewound };
+    let cause = if is_apart { Cause::OffsetsOutsideTransaction } else { Cause::NotRewound };
     let says = format!("{} ended without a commit", transaction.name());
     Reason::new(cause, [Evidence::new(transaction.over, says)])
 }

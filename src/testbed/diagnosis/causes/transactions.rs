@@ -119,7 +119,8 @@ pub(super) fn parted_from_offset<'a>(
     let transaction = case.transactions.at(&case.history.event(done).node, done)?;
     if case.transactions.is_committed(transaction, &case.fates) {
         let over = case.history.event(transaction.over);
-        return (!transaction.covers(partition, offset)).then_some((Cause::OffsetsApart, over));
+        return (!transaction.covers(partition, offset))
+            .then_some((Cause::OffsetsOutsideTransaction, over));
     }
     let decided = decision(case, transaction, TransactionResult::Abort).map(|(event, _)| event);
     let told = transaction.told.map(|(end, _)| end);
@@ -158,7 +159,7 @@ pub(super) fn why_without_effect(
     let passed = passed?;
     let mut later = case.transactions.all.iter().filter(|other| other.begun > transaction.begun);
     let Some(covering) = later.find(|other| other.covers(partition, offset)) else {
-        return Some((Cause::OffsetsApart, transaction.over.min(passed)));
+        return Some((Cause::OffsetsOutsideTransaction, transaction.over.min(passed)));
     };
     Some(match rewound_behind(case, (partition, offset), transaction, covering) {
         Some(position) => (Cause::WrongCommittedOffset, position),

@@ -106,7 +106,7 @@ pub(crate) fn said(case: &Case<'_>, event: &Event) -> String {
         EventKind::Transaction { transactional_id, change: MarkerRefused { partition, error } } => {
             format!("{partition} did not take the marker of {transactional_id} after {error}")
         }
-        EventKind::Machine(MachineEvent::Fault { what, .. }) => what.to_string(),
+        EventKind::Machine(MachineEvent::Fault { fault, what }) => fault.describe(what),
         EventKind::Machine(MachineEvent::Paused) => format!("{node} was paused"),
         _ => format!("{node}: {:?}", event.kind),
     }
@@ -164,8 +164,8 @@ pub(super) fn is_held_up(node: &str, fault: &Event) -> bool {
         Some(MachineEvent::Paused) => *fault.node == *node,
         Some(MachineEvent::Fault { fault: FaultKind::Stall, .. }) => *fault.node == *node,
         Some(MachineEvent::Fault { fault: kind, what }) => {
-            use FaultKind::{Delay, Hold, LosePackets, Sever, Throttle};
-            let is_link = matches!(kind, Sever | Hold | Delay | LosePackets | Throttle);
+            use FaultKind::{Delay, Hold, LosePackets, NetworkPartition, Throttle};
+            let is_link = matches!(kind, NetworkPartition | Hold | Delay | LosePackets | Throttle);
             is_link && what.split(' ').any(|word| word == node)
         }
         _ => false,

@@ -121,7 +121,7 @@ pub(super) fn needless_stops(
         breaches.add((member, cause), None, || {
             let time = (next.began.at - revoked.at) / 1_000_000;
             let what = format!("{member} stopped {partition} for {time}ms although it kept it");
-            Violation::new("needless-stop", what, cause)
+            Violation::new("needless-revocation", what, cause)
                 .with([shown(case, revoked)])
                 .because(next.began.id, format!("{member} got {partition} back"))
         });

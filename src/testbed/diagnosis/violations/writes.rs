@@ -25,7 +25,7 @@ pub(super) fn failed(
             let error = given_up.error;
             let obstacle = given_up.said_obstacle(case, reason.cause);
             Violation::new(
-                "refused-write",
+                "rejected-write",
                 format!("{record} was not acknowledged: {error}"),
                 reason,
             )
@@ -40,7 +40,7 @@ pub(super) fn never_sent(all: &[NeverSent<'_>], breaches: &mut Breaches<Cause>) 
     for &NeverSent { record, sent, end } in all {
         breaches.add(Cause::NeverSent, None, || {
             Violation::new(
-                "refused-write",
+                "rejected-write",
                 format!("{record} never left the client"),
                 why_never_sent(end),
             )
@@ -65,7 +65,7 @@ pub(super) fn aborted(
             breaches.add(reason.cause, None, || {
                 let what =
                     format!("{record} is in {}, which was not committed", transaction.name());
-                Violation::new("refused-write", what, reason.clone())
+                Violation::new("rejected-write", what, reason.clone())
             });
         }
     }
@@ -74,5 +74,5 @@ pub(super) fn aborted(
 pub(super) fn not_started(case: &Case<'_>, anomaly: &NotStarted<'_>) -> Violation {
     let NotStarted { event, error } = *anomaly;
     let what = format!("{} could not start to send: {error}", event.node);
-    Violation::new("refused-write", what, why_not_started(case, event, error))
+    Violation::new("rejected-write", what, why_not_started(case, event, error))
 }

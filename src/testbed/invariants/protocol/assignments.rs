@@ -77,7 +77,7 @@ fn given_up_early(group: &GroupSetup, event: &Event, change: &GroupChange) -> Op
     let limit = group.delivery_limit.filter(|limit| records.delivery < *limit)?;
     let what =
         format!("{} gave up {records} after delivery {} of {limit}", event.node, records.delivery);
-    let violation = Violation::new("given-up-early", &*what, Cause::WrongShareState);
+    let violation = Violation::new("archived-early", &*what, Cause::WrongShareState);
     Some(violation.because(event.id, what).of([at(&records.partition, records.first)]))
 }
 

@@ -71,7 +71,7 @@ impl Protocol {
         events.all.append(&mut moments.all);
         for finding in [&mut events, &mut end, &mut stalls].into_iter().flat_map(|it| &mut it.all) {
             let applies = is_historical(&model.history.setup, finding.violation.cause);
-            finding.unless(applies, Exemption::HistoricalBehaviour);
+            finding.unless(applies, Exemption::HistoricalBug);
         }
         Protocol {
             examined: moments.examined + events.examined,

@@ -72,7 +72,7 @@ impl Finding {
         let kind = self.violation.cause;
         let is_about_visibility = matches!(kind, MarkerMissed | TransactionNotEnded | WrongOutcome)
             || matches!(kind, AbortNotSkipped | ReadPastOpenTransaction | WrongRecordsPolled)
-            || matches!(kind, RemovedByCompaction | WrongAnswer | WrongShareState);
+            || matches!(kind, RemovedByCompaction | WrongSendResult | WrongShareState);
         is_about_visibility && marker.at <= self.at && marker.partition() == self.partition()
     }
 

@@ -143,12 +143,12 @@ impl<'a> Responses<'a> {
                     let other = other.filter(|it| self.marks.lacks(partition, it.offset).is_none());
                     let (cause, but) = match other {
                         Some(other) => {
-                            (Cause::WrongAnswer, format!("and is at offset {}", other.offset))
+                            (Cause::WrongSendResult, format!("and is at offset {}", other.offset))
                         }
-                        None => (Cause::AnsweredEarly, "above the high watermark".to_owned()),
+                        None => (Cause::AcknowledgedEarly, "above the high watermark".to_owned()),
                     };
                     let what = format!("{record} was acked at {place}, {but}");
-                    let violation = Violation::new("early-answer", &*what, cause);
+                    let violation = Violation::new("early-response", &*what, cause);
                     findings
                         .add(None, violation.with([behind]).because(event.id, what).of([place]));
                 }
@@ -181,11 +181,11 @@ impl<'a> Responses<'a> {
             return;
         }
         let (cause, lacks) = match self.transactions.last > Some(acked) {
-            true => (Cause::AnsweredEarly, "replicated"),
+            true => (Cause::AcknowledgedEarly, "replicated"),
             false => (Cause::WrongOutcome, "written"),
         };
         let what = format!("a transaction of {node} was confirmed, and no outcome is {lacks}");
-        let violation = Violation::new("early-answer", &*what, cause)
+        let violation = Violation::new("early-response", &*what, cause)
             .because(acked, "its last write was acked")
             .because(event.id, what);
         // The wire does not show to which transaction a repeated EndTxn belongs.
@@ -224,9 +224,10 @@ impl<'a> Responses<'a> {
                     let what = format!(
                         "the controller confirmed an ISR of {partition}, and has not committed it"
                     );
-                    let violation = Violation::new("early-answer", &*what, Cause::AnsweredEarly)
-                        .because(asked, format!("{node} asked for another ISR"))
-                        .because(event.id, what);
+                    let violation =
+                        Violation::new("early-response", &*what, Cause::AcknowledgedEarly)
+                            .because(asked, format!("{node} asked for another ISR"))
+                            .because(event.id, what);
                     findings.add(None, violation.of([at(partition, Offset(0))]));
                 }
             }
@@ -256,9 +257,10 @@ impl<'a> Responses<'a> {
                 findings.examined += 1;
                 if *outcome == Outcome::Ok && self.offsets.has_none_since(asked) {
                     let what = format!("a commit of {node} was confirmed, and is not replicated");
-                    let violation = Violation::new("early-answer", &*what, Cause::AnsweredEarly)
-                        .because(asked, format!("{node} sent a commit"))
-                        .because(event.id, what);
+                    let violation =
+                        Violation::new("early-response", &*what, Cause::AcknowledgedEarly)
+                            .because(asked, format!("{node} sent a commit"))
+                            .because(event.id, what);
                     findings.add(model.group_of(node), violation);
                 }
             }
@@ -278,7 +280,7 @@ impl<'a> Responses<'a> {
                 if model.fates.counts(partition, record.offset) {
                     let place = at(partition, record.offset);
                     let what = format!("{id} has failed for certain, and is at {place}");
-                    let violation = Violation::new("failed-write", what, Cause::WrongAnswer)
+                    let violation = Violation::new("failed-write", what, Cause::WrongSendResult)
                         .because(*failed, format!("the program was told that {id} is not written"))
                         .because(log.event, format!("the log holds it at {place}"));
                     findings

@@ -42,7 +42,7 @@ fn without_offset(model: &Model<'_>, acked: &Acked<'_>) -> Option<Violation> {
     let log = model.logs.get(partition).filter(|log| is_kept && log.is_whole())?;
     log.records.iter().all(|it| it.id.as_ref() != Some(record)).then(|| {
         let what = format!("{record} was acked without an offset, and is not in {partition}");
-        let violation = Violation::new("lost-write", &*what, Cause::WrongAnswer);
+        let violation = Violation::new("lost-write", &*what, Cause::WrongSendResult);
         violation.because(event, what).of([at(partition, Offset(0))])
     })
 }
@@ -90,7 +90,7 @@ pub(super) fn at_end(model: &Model<'_>, replicas: &Replicas<'_>, findings: &mut 
             continue;
         }
         let Some((cause, why)) = why_gone(model, log, acked) else { continue };
-        let is_reuse = cause == Cause::TakenForDuplicate
+        let is_reuse = cause == Cause::FalseDuplicate
             && (is_real(model, &record.producer) || model.history.setup.apache_kafka)
             && repeats_a_sequence(model, model.history.event(why.event));
         let place = at(partition, offset);
@@ -145,7 +145,7 @@ fn why_gone(model: &Model<'_>, log: &FinalLog<'_>, acked: &Acked<'_>) -> Option<
     let sent = model.sent(record)?;
     if let Some(there) = log.records.iter().find(|it| it.id.as_ref() == Some(record)) {
         let says = format!("{record} is at {}", at(partition, there.offset));
-        return Some((Cause::WrongAnswer, Evidence::new(log.event, says)));
+        return Some((Cause::WrongSendResult, Evidence::new(log.event, says)));
     }
     // The marker is not about it if the offset holds another record.
     let is_other = log.at(offset).is_some_and(|it| it.id.as_ref() != Some(record));
@@ -168,7 +168,7 @@ fn why_gone(model: &Model<'_>, log: &FinalLog<'_>, acked: &Acked<'_>) -> Option<
         }
         (None, Some(duplicate)) => {
             let says = format!("{} took its batch for a retry", duplicate.node);
-            Some((Cause::TakenForDuplicate, Evidence::new(duplicate.id, says)))
+            Some((Cause::FalseDuplicate, Evidence::new(duplicate.id, says)))
         }
         (None, None) => None,
     }

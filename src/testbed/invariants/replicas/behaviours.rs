@@ -24,7 +24,7 @@ pub(super) fn exemption(
     }
     let mut behaviours = setup.behaviours.iter();
     let is_known = behaviours.any(|it| known_for(it, is_metadata).concat().contains(&invariant));
-    is_known.then_some(Exemption::HistoricalBehaviour)
+    is_known.then_some(Exemption::HistoricalBug)
 }
 
 fn known_for(behaviour: &str, is_metadata: bool) -> &'static [&'static [Invariant]] {

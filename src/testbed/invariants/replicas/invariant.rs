@@ -76,7 +76,7 @@ impl Invariant {
             Invariant::ReplicasAgree => "divergent",
             Invariant::HighWatermarkWithinIsr => "high-watermark-too-high",
             Invariant::HighWatermarkRises => "high-watermark-fell",
-            Invariant::IsrByController => "isr-of-its-own",
+            Invariant::IsrByController => "isr-not-from-controller",
             Invariant::ServesInEpoch => "stale-leader",
             Invariant::Heals => "not-healed",
             Invariant::FollowersKeepCommitted => "truncated-too-far",
@@ -84,8 +84,8 @@ impl Invariant {
             Invariant::ProducersFollowLog => "wrong-producer-state",
             Invariant::SyncedStays => "synced-lost",
             Invariant::ReassignmentWaits => "moved-too-early",
-            Invariant::IsrByLeader => "isr-unasked",
-            Invariant::FollowerSyncs => "sync-left-out",
+            Invariant::IsrByLeader => "isr-not-requested",
+            Invariant::FollowerSyncs => "fsync-skipped",
             Invariant::NoGap => "gap-in-log",
         }
     }

@@ -132,9 +132,9 @@ fn strikes_nodes(plan: &Plan) -> bool {
         Action::Crash { node } | Action::Pause { node, .. } | Action::Stop { node } => {
             !is_client(plan, node)
         }
-        Action::Sever { links, .. } | Action::Hold { links, .. } | Action::Delay { links, .. } => {
-            struck(links).is_some()
-        }
+        Action::NetworkPartition { links, .. }
+        | Action::Hold { links, .. }
+        | Action::Delay { links, .. } => struck(links).is_some(),
         _ => false,
     })
 }
@@ -147,7 +147,7 @@ fn serve(plan: &Plan) -> String {
     if plan.cluster.brokers > 1 {
         let _ = write!(command, " --brokers {}", plan.cluster.brokers);
     }
-    if let Controllers::Apart(count) = plan.cluster.controllers {
+    if let Controllers::Dedicated(count) = plan.cluster.controllers {
         let _ = write!(command, " --controllers {count}");
     }
     let small = small_segments(plan);
@@ -483,14 +483,14 @@ fn by_hand(action: &Action) -> String {
         Action::Stop { node } => signal("TERM", node),
         Action::Restart { .. } => ": run its command again".into(),
         // A person can only cut a node off from all others, which has the same effect sooner.
-        Action::Sever { links, .. } | Action::Hold { links, .. } | Action::Delay { links, .. } => {
-            match struck(links) {
-                Some(node) => {
-                    format!(": pkill -USR1 -f 'only {node}$' cuts {node} off from the other nodes")
-                }
-                None => NOT_BY_HAND.into(),
+        Action::NetworkPartition { links, .. }
+        | Action::Hold { links, .. }
+        | Action::Delay { links, .. } => match struck(links) {
+            Some(node) => {
+                format!(": pkill -USR1 -f 'only {node}$' cuts {node} off from the other nodes")
             }
-        }
+            None => NOT_BY_HAND.into(),
+        },
         Action::Heal { links } => {
             struck(links).map_or(String::new(), |node| format!(": pkill -USR2 -f 'only {node}$'"))
         }

@@ -235,7 +235,9 @@ impl<'a> StoryWriter<'a> {
                 .tone(Tone::Doubt)
                 .becomes(Status::Paused),
             Resumed => line(event, "resumes", "").tone(Tone::Good).becomes(Status::Up),
-            Fault { what, .. } => self.line_of_link(event, "! fault", what)?.tone(Tone::Bad),
+            Fault { fault, what } => {
+                self.line_of_link(event, "! fault", &fault.describe(what))?.tone(Tone::Bad)
+            }
             Healed { what } => self.line_of_link(event, "healed", what)?.tone(Tone::Good),
             Crashed { message } => {
                 line(event, "✗ PANIC", message).tone(Tone::Bad).last().becomes(Status::Down)

@@ -94,13 +94,12 @@ fn a_loop_of_errors_is_told_a_few_times_and_fits_on_a_page() {
 
 #[test]
 fn the_same_event_on_many_partitions_is_one_line() {
-    let lines: String =
-        (0..30).map(|number| format!("b1 suffers sever fault {number}\n")).collect();
+    let lines: String = (0..30).map(|number| format!("b1 suffers hold fault {number}\n")).collect();
     let story = plain(&story(&report(&trial(3, &lines)), &look()));
     assert_eq!(
         lines_of(&story, "fault"),
         [
-            "0.001s   ·          ! fault    ●          ●          ·          ·          sever fault 0, and 29 more like it"
+            "0.001s   ·          ! fault    ●          ●          ·          ·          hold fault 0, and 29 more like it"
         ]
     );
 }

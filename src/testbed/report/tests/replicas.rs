@@ -17,7 +17,7 @@ fn page(election: &str) -> String {
         b3 copies 0..9 0
         b1 shows 10
         shop hears-of 0..9
-        step 0 b1 suffers sever b1 -> b2; b2 suffers sever b2 -> b1; b1 suffers sever b1 -> b3
+        step 0 b1 suffers network-partition b1 -> b2; b2 suffers network-partition b2 -> b1; b1 suffers network-partition b1 -> b3
         b1 writes 10..12 0
         shop hears-of 10..12
         b1 crashes

@@ -67,7 +67,7 @@ pub(crate) const COMMITTED_FIRST: &str = "
 /// A retry doubled a record, sends failed, a step never fired, and the trial made no progress.
 const WRECKED: &str = "
     shop sends shop#0 shop#1 shop#2 shop#3
-    shop suffers sever shop -> b1
+    shop suffers network-partition shop -> b1
     wait 30
     shop retries orders-0 -1
     wait 30

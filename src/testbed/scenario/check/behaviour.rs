@@ -1,4 +1,4 @@
-//! Checks the `[behaviour]` table, which selects behaviours of other Kafka releases by name.
+//! Checks the `[historical-bugs]` table, which selects behaviours of other Kafka releases by name.
 
 use retrial_behaviour::{Behaviour, Switch, find, switches};
 
@@ -7,7 +7,7 @@ use crate::{problem::Findings, words::did_you_mean};
 
 /// Checks each behaviour and removes wrong ones.
 pub(crate) fn behaviour(root: &mut Table, found: &mut Findings) {
-    let Some(table) = root.table_mut("behaviour") else { return };
+    let Some(table) = root.table_mut("historical-bugs") else { return };
     table.entries.retain(|entry| match find(&entry.key) {
         Some(switch) => is_sound(switch, &entry.node, found),
         None => {

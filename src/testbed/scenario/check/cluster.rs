@@ -28,7 +28,7 @@ pub(super) fn cluster(cluster: &ClusterPlan, at: Spot<'_>, found: &mut Findings)
         let message = format!("{} racks for {brokers} brokers", cluster.racks.len());
         found.add(at.value("racks"), message).help("name one per broker");
     }
-    let (Controllers::Combined(count) | Controllers::Apart(count)) = cluster.controllers;
+    let (Controllers::Combined(count) | Controllers::Dedicated(count)) = cluster.controllers;
     let place = at.value("controllers");
     if !Controllers::COUNTS.contains(&count) {
         let message = format!("`controllers` cannot be {count}: this build takes 1, 3 or 5");
@@ -36,7 +36,8 @@ pub(super) fn cluster(cluster: &ClusterPlan, at: Spot<'_>, found: &mut Findings)
         found.add(place, message).help(help);
     } else if matches!(cluster.controllers, Controllers::Combined(_)) && count > brokers {
         let message = format!("{} cannot be {count} controllers as well", number(brokers));
-        let help = format!("write controllers = {{ apart = {count} }} for machines of their own");
+        let help =
+            format!("write controllers = {{ dedicated = {count} }} for machines of their own");
         found.add(place, message).help(help);
     }
 }

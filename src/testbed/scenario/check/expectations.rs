@@ -28,7 +28,7 @@ fn known(fact: FactKind) -> Known {
         Records => Known::Of(&[Topic, Partition]),
         Acked | Retries => Known::Of(&[Producer, Group, Member]),
         Delivered | Processed | SentToFollower => Known::Of(&[Group, Member, Reader]),
-        Standstill => Known::OfOrInPartition(&[Group, Member, Reader]),
+        LongestStall => Known::OfOrInPartition(&[Group, Member, Reader]),
         Unowned | Overlap | Moves => Known::OfOrInPartition(&[Group]),
         Batches | Deduplicated => Known::Of(&[Topic, Partition]),
         Leader | Epoch | Isr | Hw => Known::Of(&[Partition]),

@@ -57,7 +57,7 @@ impl Names {
         names.readers.extend(root.tables("readers").map(|(entry, _)| entry.key.clone()));
         names.services.extend(root.tables("services").map(|(entry, _)| entry.key.clone()));
         let controllers = cluster.and_then(|cluster| cluster.table("controllers"));
-        names.controllers = controllers.and_then(|apart| apart.integer("apart")).unwrap_or(0);
+        names.controllers = controllers.and_then(|table| table.integer("dedicated")).unwrap_or(0);
         let given =
             names.topics.iter().filter_map(|(topic, count)| Some((topic.clone(), (*count)?)));
         names.first_partitions = given.collect();
@@ -138,7 +138,7 @@ impl Names {
     }
 
     fn controllers(&self) -> impl Iterator<Item = String> + use<> {
-        Controllers::Apart(self.controllers.clamp(0, 99) as u32).names()
+        Controllers::Dedicated(self.controllers.clamp(0, 99) as u32).names()
     }
 
     pub(crate) fn members(&self) -> impl Iterator<Item = &String> {

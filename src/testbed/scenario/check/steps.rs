@@ -61,7 +61,7 @@ impl Steps<'_> {
     fn in_time(&self, time: Span, place: Place, found: &mut Findings) {
         let end = match self.plan.run.end {
             End::At(end) => end,
-            End::Quiet => self.plan.limit(),
+            End::Quiescent => self.plan.limit(),
         };
         if time > end {
             found.add(place, format!("this step can never fire: the run is over at {end}"));
@@ -96,9 +96,9 @@ impl Steps<'_> {
             | Action::FailingDisk { node: who, .. }
             | Action::WipeDisk { node: who }
             | Action::HealDisk { node: who } => self.disk(who, node, found),
-            Action::LosePackets { share: lost, .. } => {
+            Action::LosePackets { probability, .. } => {
                 self.target(action, at, found);
-                share("share", *lost, at, found);
+                share("probability", *probability, at, found);
             }
             Action::Throttle { bytes_per_second, .. } => {
                 self.target(action, at, found);
@@ -274,9 +274,9 @@ fn reporters(event: EventName) -> &'static [Subject] {
     use Subject::{Broker, Controller, Group, Member, Partition, Producer, Reader, Service, Topic};
     match event {
         Sent => &[Producer, Group, Member, Topic],
-        Appended | Truncated | Elected | Leads | Replicated | Diverged | IsrChangeAsked
-        | IsrShrunk | IsrGrown | Recovered | Synced | Deduplicated | AppendRejected
-        | LogStartMoved | Compacted | Follows | HighWatermarkMoved | IsrChangeAnswered => {
+        Appended | Truncated | Elected | Leads | Replicated | Diverged | IsrChangeRequested
+        | IsrShrunk | IsrExpanded | Recovered | Synced | Deduplicated | AppendRejected
+        | LogStartMoved | Compacted | Follows | HighWatermarkMoved | IsrChangeCompleted => {
             &[Partition, Topic, Broker]
         }
         Created | Leaderless | Reassigned => &[Partition, Topic],
@@ -292,14 +292,14 @@ fn reporters(event: EventName) -> &'static [Subject] {
         Processing | Processed | Positioned => &[Group, Member, Reader, Partition, Topic],
         Joined | Left | Revoked | Acknowledged => &[Group, Member],
         Rebalanced | GroupLoaded | MemberAdded | MemberRemoved | RebalanceStarted | Rebalancing
-        | OffsetsAccepted | OffsetsRefused | OffsetsRemoved | Acquired | Settled => {
+        | OffsetsAccepted | OffsetsRejected | OffsetsRemoved | Acquired | Settled => {
             &[Group, Broker]
         }
         Started => &[Broker, Controller, Producer, Group, Member, Reader, Service],
         Error | TransactionBegun | TransactionEnding | TransactionCommitted
         | TransactionAborted => &[Group, Member, Reader, Producer],
         OffsetsSent => &[Group, Member],
-        TransactionDecided | MarkerRefused => &[Broker],
+        TransactionDecided | MarkerRejected => &[Broker],
         Called => &[Service],
     }
 }

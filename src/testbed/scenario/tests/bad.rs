@@ -92,9 +92,9 @@ partitions = 2 => replicas = [["b1", "b2"]]\nreplication-factor = 1
 brokers = 2 => brokers = 2\ncontrollers = 2
 brokers = 2 => brokers = 2\ncontrollers = 3
 brokers = 2 => brokers = 2\ncontrollers = "many"
-brokers = 2 => brokers = 2\ncontrollers = { apart = "3" }
-brokers = 2 => brokers = 2\ncontrollers = { apart = 7 }
-brokers = 2 => brokers = 2\ncontrollers = { apart = 3, b = 1 }
+brokers = 2 => brokers = 2\ncontrollers = { dedicated = "3" }
+brokers = 2 => brokers = 2\ncontrollers = { dedicated = 7 }
+brokers = 2 => brokers = 2\ncontrollers = { dedicated = 3, b = 1 }
 node = "b1"\n[[step]] => node = "c1"\n[[step]]
 # a pattern is valid and matches topics of the file
 topics = ["orders"] => pattern = "orders("
@@ -110,11 +110,11 @@ node = "b1"\n[[step]] => node = "isr:orders-2"\n[[step]]
 node = "b1"\n[[step]] => node = "step:kil"\n[[step]]
 node = "b1"\n[[step]] => node = "voter"\n[[step]]
 # a behaviour is one kafka had
-title = "small" => title = "small"\n[behaviour]\ntrunctaion = "high-watermark"
-title = "small" => title = "small"\n[behaviour]\nnonsense = "off"
-title = "small" => title = "small"\n[behaviour]\ntruncation = "high-watermrk"
-title = "small" => title = "small"\n[behaviour]\nfetch-epoch-check = false
-title = "small" => title = "small"\n[behaviour]\ntruncation = 3
+title = "small" => title = "small"\n[historical-bugs]\ntrunctaion = "high-watermark"
+title = "small" => title = "small"\n[historical-bugs]\nnonsense = "off"
+title = "small" => title = "small"\n[historical-bugs]\ntruncation = "high-watermrk"
+title = "small" => title = "small"\n[historical-bugs]\nfetch-epoch-check = false
+title = "small" => title = "small"\n[historical-bugs]\ntruncation = 3
 # an operator asks for what can be
 do = "crash"\nnode = "b1" => do = "stop"\nnode = "orders"
 do = "crash"\nnode = "b1" => do = "reset-offsets"\ngroup = "shop"\nto = 1
@@ -149,8 +149,8 @@ records = 10 => records = 10\nstart = "by-step"
 when = "acked"\nof = "shop" => say = "when?"
 wait = "1s" => wait = "1s"\nat = "1s"
 do = "crash"\nnode = "b1" => do = "crash"
-do = "crash"\nnode = "b1" => do = "sever"
-do = "crash"\nnode = "b1" => do = "sever"\nlinks = ["b1 - b2"]
+do = "crash"\nnode = "b1" => do = "network-partition"
+do = "crash"\nnode = "b1" => do = "network-partition"\nlinks = ["b1 - b2"]
 do = "crash"\nnode = "b1" => do = "crash"\nnode = "billing"
 do = "crash"\nnode = "b1" => do = "stall"\nnode = "b1"\nfor = "1s"
 do = "crash"\nnode = "b1" => do = "full-disk"\nnode = "shop"
@@ -284,7 +284,7 @@ fn more_replicas_than_brokers_are_refused_and_a_larger_min_isr_is_not() {
 
 #[test]
 fn a_mistake_of_a_variant_is_told_at_its_place() {
-    let variant = SMALL.to_owned() + "[variant.set.behaviour]\ntruncation = \"hw\"\n";
+    let variant = SMALL.to_owned() + "[variant.set.historical-bugs]\ntruncation = \"hw\"\n";
     let told = load(&variant).unwrap_err().to_string();
     assert!(told.contains("`truncation` cannot be `hw`"), "{told}");
 }

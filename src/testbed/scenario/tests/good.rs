@@ -51,7 +51,7 @@ fn steps_and_expectations_are_read_whole() {
     assert!(
         matches!(&plan.steps[2].action, Action::Delay { links: Links::Some(links), .. } if links.len() == 2)
     );
-    assert!(matches!(&plan.steps[3].action, Action::Sever { links: Links::All, .. }));
+    assert!(matches!(&plan.steps[3].action, Action::NetworkPartition { links: Links::All, .. }));
     assert!(matches!(&plan.steps[4].action, Action::Hold { links: Links::Of(_), lasts: None }));
     assert!(matches!(&plan.steps[5].action, Action::Skew { by_ms: -90_000, .. }));
     assert!(matches!(
@@ -106,7 +106,7 @@ fn a_variant_lies_over_the_base() {
     assert_eq!(changed.groups["billing"].app.steps, steps);
     assert_eq!(changed.groups["billing"].config["max.poll.interval.ms"], "600000");
     assert_eq!(changed.groups["billing"].config["enable.auto.commit"], "false");
-    assert_eq!(changed.run.end, End::Quiet);
+    assert_eq!(changed.run.end, End::Quiescent);
     assert_eq!(changed.steps.len(), base.steps.len() + 1);
     assert_eq!(changed.expectations.len(), 1);
 }
@@ -213,7 +213,7 @@ retention.ms = 60000
 id = "cut"
 when = "appended"
 of = "orders-3"
-do = "sever"
+do = "network-partition"
 links = ["leader:orders-3 -> followers:orders-3"]
 [[step]]
 at = "9s"
@@ -231,7 +231,7 @@ verdict = "holds"
 [[variant]]
 id = "apart"
 [variant.set.cluster]
-controllers = { apart = 3 }
+controllers = { dedicated = 3 }
 [[variant.step]]
 at = "4s"
 do = "alter-config"
@@ -256,11 +256,11 @@ fn a_cluster_has_controllers_replicas_and_an_operator() {
     assert_eq!(config, set);
     assert!(matches!(
         &plan.steps[4].action,
-        Action::Sever { links: Links::Some(links), .. }
+        Action::NetworkPartition { links: Links::Some(links), .. }
             if matches!(&links[0], Link { from: NodeRef::Leader(_), to: NodeRef::Followers(_), both_ways: false })
     ));
     let apart = &scenario.variants[0].plan;
-    assert_eq!(apart.cluster.controllers, Controllers::Apart(3));
+    assert_eq!(apart.cluster.controllers, Controllers::Dedicated(3));
     assert_eq!(apart.cluster.controllers.names().collect::<Vec<_>>(), ["c1", "c2", "c3"]);
     let Action::AlterConfig { config, .. } = &apart.steps[7].action else {
         panic!("no alteration")
@@ -301,15 +301,15 @@ fn where_a_file_names_no_controllers_the_first_brokers_are() {
 #[test]
 fn a_variant_or_the_command_line_brings_a_behaviour_back() {
     let step = "[[variant.step]]\nat = \"4s\"";
-    let behaviour = "[variant.set.behaviour]\ntruncation = \"high-watermark\"";
+    let behaviour = "[variant.set.historical-bugs]\ntruncation = \"high-watermark\"";
     let text = CLUSTER.replace(step, &format!("{behaviour}\n{step}"));
     let changed = |plan: &Plan| -> Vec<_> {
-        plan.behaviour.changed().map(|(switch, choice)| (switch.key, choice.name)).collect()
+        plan.historical_bugs.changed().map(|(switch, choice)| (switch.key, choice.name)).collect()
     };
     let scenario = load(&text).unwrap_or_else(|problems| panic!("{problems}"));
     assert_eq!(changed(&scenario.plan), []);
     assert_eq!(changed(&scenario.variants[0].plan), [("truncation", "high-watermark")]);
-    let set = ["behaviour.quorum-flush=never".to_owned()];
+    let set = ["historical-bugs.quorum-flush=never".to_owned()];
     let scenario = Scenario::load("test", "test.toml", &text, &set);
     let scenario = scenario.unwrap_or_else(|problems| panic!("{problems}"));
     assert_eq!(changed(&scenario.plan), [("quorum-flush", "never")]);

@@ -5,6 +5,7 @@ mod good;
 mod keys;
 mod mutated;
 mod programs;
+mod renamed;
 mod roundtrip;
 mod words;
 

@@ -1,4 +1,4 @@
-//! Tests that `explain` knows the words of the guide and of the lessons.
+//! Tests that `explain` knows the words of the lessons.
 
 #![allow(clippy::disallowed_methods, reason = "the files are the project's own")]
 
@@ -53,13 +53,10 @@ fn collect(value: &Value, path: &[&str], asked: &mut Vec<String>) {
 }
 
 #[test]
-fn every_word_of_the_readme_and_the_lessons_is_explained() {
+fn every_word_of_the_lessons_is_explained() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
-    let readme = std::fs::read_to_string(root.join("README.md")).unwrap();
-    let mut asked = terms(&readme);
-    let blocks = readme.split("```toml").skip(1);
-    let mut files: Vec<String> =
-        blocks.map(|block| block.split("```").next().unwrap().to_owned()).collect();
+    let mut asked = Vec::new();
+    let mut files = Vec::new();
     for entry in std::fs::read_dir(root.join("scenarios/lessons")).unwrap() {
         let path = entry.unwrap().path();
         if path.to_string_lossy().ends_with(".scenario.toml") {

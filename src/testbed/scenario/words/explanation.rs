@@ -6,10 +6,12 @@ use super::NAME;
 
 /// One meaning of a name. A name may have several.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Explanation {
+pub struct Explanation {
+    /// The name as a user writes it.
     pub name: String,
     /// `a producer setting`, `a guarantee`, `an event`, ...
     pub kind: String,
+    /// The description. Paragraphs are separated by a blank line.
     pub meaning: String,
     /// Texts with their labels: type, default and example, or a behaviour's choices.
     pub details: Vec<(&'static str, String)>,

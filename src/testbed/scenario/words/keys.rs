@@ -10,9 +10,9 @@ const ORDER: [&str; 7] = ["cluster", "topics", "producers", "groups", "readers",
 /// Keys of values that may also be a small table: name, key, example and meaning.
 const INLINE: [(&str, &str, &str, &str); 12] = [
     (
-        "apart",
+        "dedicated",
         "controllers",
-        "controllers = { apart = 3 }",
+        "controllers = { dedicated = 3 }",
         "The number of controllers that are not brokers.",
     ),
     ("when", "start", START, "The event that the program waits for."),

@@ -14,7 +14,8 @@ pub(super) use errors::ERRORS;
 pub(super) use examples::Examples;
 #[cfg(test)]
 pub(super) use examples::FILE as EXAMPLES;
-pub(super) use explanation::{Explanation, Path};
+pub use explanation::Explanation;
+pub(super) use explanation::Path;
 pub(super) use keys::keys;
 pub(super) use nearest::did_you_mean;
 pub use nearest::nearest;

@@ -27,7 +27,7 @@ const SAFE_DOWNGRADE: i8 = 2;
 /// # Errors
 /// Says what Kafka has refused.
 pub async fn set_up(admin: &Admin, plan: &Plan, major: u32) -> Result<(), String> {
-    let version = plan.behaviour.transactions.transaction_version;
+    let version = plan.historical_bugs.transactions.transaction_version;
     // Earlier releases have no such feature, and only the first protocol.
     if version != TransactionVersion::default() && major >= 4 {
         set_feature(admin, "transaction.version", version as i16, SAFE_DOWNGRADE).await?;

@@ -55,7 +55,7 @@ pub fn of_node(
 ) -> Vec<(String, String)> {
     let name = name_of(id);
     let controllers = plan.cluster.controllers;
-    let is_apart = matches!(controllers, Controllers::Apart(_));
+    let is_apart = matches!(controllers, Controllers::Dedicated(_));
     let is_voter = controllers.ids().any(|voter| voter == id);
     let voters: Vec<_> = controllers
         .ids()

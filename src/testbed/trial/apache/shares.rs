@@ -2,7 +2,7 @@
 //!
 //! A lock shows in the answer to ShareFetch. Its end shows when a share coordinator has stored it, or when the leader gives the
 //! record out again. It needs a reason, too: an acknowledgement, the end of the member's session, or the lock's time. Without
-//! one the lock stays, and `one-holder` is violated by the next.
+//! one the lock stays, and `one-lock-holder` is violated by the next.
 
 use std::{sync::Arc, time::Duration};
 

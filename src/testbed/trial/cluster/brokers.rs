@@ -69,7 +69,7 @@ impl Placement {
 
 /// Returns the controllers that are not brokers.
 fn apart(controllers: Controllers) -> impl Iterator<Item = BrokerId> {
-    let is_apart = matches!(controllers, Controllers::Apart(_));
+    let is_apart = matches!(controllers, Controllers::Dedicated(_));
     controllers.ids().filter(move |_| is_apart)
 }
 
@@ -126,7 +126,7 @@ pub(crate) fn add_brokers(
             broker: config.clone(),
             share_groups: plan.share_groups().collect(),
             security: None,
-            behaviour: plan.behaviour,
+            behaviour: plan.historical_bugs,
         };
         let name = name_of(node.broker_id);
         let recorder = BrokerRecorder::new(machines.clone(), name.clone(), common.clone());

@@ -147,7 +147,7 @@ impl Nemesis {
         let is_endless = |action: &Action| {
             let is_lasting = matches!(
                 action,
-                Sever { .. }
+                NetworkPartition { .. }
                     | Hold { .. }
                     | Delay { .. }
                     | LosePackets { .. }
@@ -234,11 +234,11 @@ impl Nemesis {
             Action::Deploy { node, config } => {
                 self.on_each(node, |node| self.deploy(node, config, cause))
             }
-            Action::Sever { links, .. } => strike.on_links(links, LinkFault::Sever),
+            Action::NetworkPartition { links, .. } => strike.on_links(links, LinkFault::Sever),
             Action::Hold { links, .. } => strike.on_links(links, LinkFault::Hold),
             Action::Delay { links, by, .. } => strike.on_links(links, LinkFault::Delay(*by)),
-            Action::LosePackets { links, share, .. } => {
-                strike.on_links(links, LinkFault::Lose(*share))
+            Action::LosePackets { links, probability, .. } => {
+                strike.on_links(links, LinkFault::Lose(*probability))
             }
             Action::Throttle { links, bytes_per_second, .. } => {
                 strike.on_links(links, LinkFault::Throttle(*bytes_per_second))

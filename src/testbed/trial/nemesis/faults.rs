@@ -33,7 +33,7 @@ pub(super) enum LinkFault {
 impl LinkFault {
     fn kind(self) -> FaultKind {
         match self {
-            LinkFault::Sever => FaultKind::Sever,
+            LinkFault::Sever => FaultKind::NetworkPartition,
             LinkFault::Hold => FaultKind::Hold,
             LinkFault::Delay(_) => FaultKind::Delay,
             LinkFault::Lose(_) => FaultKind::LosePackets,
@@ -129,7 +129,7 @@ impl Strike<'_> {
                 let link = Link { from: name(&from), to: name(&to), both_ways: false };
                 *links = Links::Some(vec![link]);
             }
-            self.record(&from, fault.kind(), one.to_string());
+            self.record(&from, fault.kind(), fault.kind().recorded(&one.to_string()));
         }
     }
 

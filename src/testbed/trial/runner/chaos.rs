@@ -48,8 +48,8 @@ fn steps(chaos: &ChaosPlan, seed: u64, mut fork: Option<Fork>) -> Vec<Step> {
             ChaosFault::Crash => (Action::Crash { node }, restart),
             ChaosFault::PowerLoss => (Action::PowerLoss { node }, restart),
             ChaosFault::Pause => (Action::Pause { node, lasts: Some(lasts) }, None),
-            ChaosFault::Sever => {
-                (Action::Sever { links: Links::Of(node), lasts: Some(lasts) }, None)
+            ChaosFault::NetworkPartition => {
+                (Action::NetworkPartition { links: Links::Of(node), lasts: Some(lasts) }, None)
             }
         };
         let id = format!("chaos-{number}");

@@ -39,7 +39,7 @@ pub(super) fn setup(plan: &Plan) -> Setup {
         skips_verification: !broker.transactions.partition_verification,
         producer_id_expiration: broker.producer_id_expiration,
         programs: programs.map(|(name, _)| name.as_str().into()).collect(),
-        behaviours: plan.behaviour.changed().map(|(switch, _)| switch.key.into()).collect(),
+        behaviours: plan.historical_bugs.changed().map(|(switch, _)| switch.key.into()).collect(),
         voters: plan.cluster.controllers.names().map(Into::into).collect(),
         min_insync_replicas: replicas(&defaults),
     }

@@ -66,7 +66,9 @@ fn done_by(trial: &Trial, step: usize) -> Vec<String> {
         Some(MachineEvent::Started { .. }) => Some("started".to_owned()),
         Some(MachineEvent::Paused) => Some("paused".to_owned()),
         Some(MachineEvent::Resumed) => Some("resumed".to_owned()),
-        Some(MachineEvent::Fault { fault: FaultKind::Sever, what }) => Some(what.to_string()),
+        Some(MachineEvent::Fault { fault: FaultKind::NetworkPartition, what }) => {
+            Some(what.to_string())
+        }
         Some(MachineEvent::Healed { what }) => Some(format!("healed {what}")),
         _ => None,
     };
@@ -77,7 +79,7 @@ fn done_by(trial: &Trial, step: usize) -> Vec<String> {
 fn a_restart_of_a_role_hits_the_crashed_machine_after_the_role_has_moved() {
     let steps = r#"
     { id = "kill", when = "acked", of = "orders-0", count = 20, do = "crash", node = "leader:orders-0" },
-    { id = "elected", when = "elected", of = "orders-0", after = "kill", do = "sever", links = ["leader:orders-0 -> followers:orders-0"], for = "1s" },
+    { id = "elected", when = "elected", of = "orders-0", after = "kill", do = "network-partition", links = ["leader:orders-0 -> followers:orders-0"], for = "1s" },
     { after = "elected", wait = "15s", do = "restart", node = "step:kill" },
 "#;
     let trial = passes(steps);
@@ -94,7 +96,7 @@ fn a_pause_of_a_role_ends_on_the_machine_that_was_paused() {
     { id = "pause", at = "10s", do = "pause", node = "leader:orders-0", for = "20s" },
     { when = "fenced", of = "b1", after = "pause", do = "note" },
     { id = "asked", when = "elected", of = "b2", after = "pause", do = "pause", node = "controller", for = "100ms" },
-    { when = "isr-grown", of = "b1", after = "asked", do = "note" },
+    { when = "isr-expanded", of = "b1", after = "asked", do = "note" },
 "#;
     let trial = passes(steps);
     assert_eq!(done_by(&trial, 0), ["b1: paused", "b1: resumed"]);
@@ -107,7 +109,7 @@ fn a_fault_on_an_isr_hits_all_its_replicas_and_the_leader_first() {
     let steps = r#"
     { at = "5s", do = "crash", node = "b2" },
     { id = "back", when = "elected", of = "orders-1", do = "restart", node = "b2" },
-    { id = "cut", when = "isr-grown", of = "orders-1", after = "back", do = "crash", node = "isr:orders-1" },
+    { id = "cut", when = "isr-expanded", of = "orders-1", after = "back", do = "crash", node = "isr:orders-1" },
     { after = "cut", wait = "2s", do = "restart", node = "step:cut" },
 "#;
     let trial = passes(steps);
@@ -123,7 +125,7 @@ fn an_operator_adds_a_broker_moves_a_partition_to_it_and_adds_another() {
     { after = "in", wait = "10s", do = "elect", partition = "orders-0", election = "preferred" },
     { after = "in", wait = "15s", do = "add-partitions", topic = "orders", partitions = 3 },
     { after = "in", wait = "16s", do = "alter-config", topic = "orders", config.min.insync.replicas = 1 },
-    { at = "50s", do = "sever", links = ["leader:orders-0 -> follower:orders-0"], for = "1s" },
+    { at = "50s", do = "network-partition", links = ["leader:orders-0 -> follower:orders-0"], for = "1s" },
 "#;
     let trial = passes(steps);
     let refused = trial.history.events.iter().filter_map(|event| match event.kind.client() {
@@ -152,7 +154,7 @@ fn the_controller_may_be_a_machine_that_is_no_broker() {
     { at = "30s", do = "pause", node = "standby", for = "1s" },
 "#;
     let mut plan = Plan::clone(&plan(steps));
-    plan.cluster.controllers = Controllers::Apart(3);
+    plan.cluster.controllers = Controllers::Dedicated(3);
     let trial = passing(&Arc::new(plan));
     let hit = done_by(&trial, 0);
     assert!(hit.len() == 1 && hit[0].starts_with('c') && hit[0].ends_with(": stopped"), "{hit:?}");
@@ -220,7 +222,7 @@ fn a_step_on_a_role_without_a_machine_fails_the_trial() {
     { id = "kill", at = "0s", do = "crash", node = "controller" },
     { after = "kill", wait = "1s", do = "restart", node = "step:kill" },
     { id = "pause", at = "10s", do = "pause", node = "leader:orders-0", for = "1s" },
-    { at = "20s", do = "sever", links = ["step:pause -> step:pause"], for = "1s" },
+    { at = "20s", do = "network-partition", links = ["step:pause -> step:pause"], for = "1s" },
 "#;
     let told = [
         (0, "no machine was `controller` at 0.000s"),

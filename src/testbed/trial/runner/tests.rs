@@ -122,7 +122,7 @@ fn a_trial_leaves_nothing_in_memory() {
         "",
         r#"{ id = "s", at = "1s", do = "crash", node = "b2" }, { after = "s", wait = "1s", do = "restart", node = "b2" }"#,
         r#"{ id = "s", at = "1s", do = "power-loss", node = "b2" }, { after = "s", wait = "1s", do = "restart", node = "b2" }"#,
-        r#"{ at = "1s", do = "sever", for = "1s", links = ["b1 <-> b2"] }"#,
+        r#"{ at = "1s", do = "network-partition", for = "1s", links = ["b1 <-> b2"] }"#,
         r#"{ at = "1s", do = "hold", for = "1s", links = ["b1 <-> b2"] }"#,
         r#"{ at = "1s", do = "pause", for = "1s", node = "b2" }"#,
         r#"{ at = "1s", do = "reset", links = ["shop <-> b1"] }"#,

@@ -109,13 +109,13 @@ impl Service {
         let key = self.plan.idempotency_key.as_deref();
         while let Some(request) = read_request(&mut stream, &mut bytes, key).await? {
             let fails = Chance::of(self.plan.fails).hits(&mut rng);
-            let is_lost = Chance::of(self.plan.loses_answers).hits(&mut rng);
+            let is_lost = Chance::of(self.plan.loses_responses).hits(&mut rng);
             let status = if fails { 500 } else { self.plan.status };
             let is_rejected = status >= FIRST_ERROR;
             let watch = self.watches.of(caller);
             self.work(caller, &request, !is_rejected && self.is_new(&request));
             // The work is done even if the caller does not live to see the answer.
-            let takes = draw(&self.plan.takes, &mut rng).max(Duration::from_micros(1));
+            let takes = draw(&self.plan.latency, &mut rng).max(Duration::from_micros(1));
             env.clock.sleep_until(env.clock.now() + takes).await;
             if let Some(watch) = watch.filter(|_| is_rejected) {
                 watch.rejected(self.call(&request), status);
@@ -123,7 +123,7 @@ impl Service {
             if is_lost && !fails {
                 return Ok(());
             }
-            let answer = if fails { "" } else { self.plan.answer.as_str() };
+            let answer = if fails { "" } else { self.plan.body.as_str() };
             let head = format!(
                 "HTTP/1.1 {status} \r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n",
                 answer.len()

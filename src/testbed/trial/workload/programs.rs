@@ -23,7 +23,7 @@ pub(crate) fn add_clients(
     bootstrap: &[Address],
     written: &Arc<Written>,
 ) -> Result<(), Vec<ConfigError>> {
-    let policy = plan.behaviour.producer;
+    let policy = plan.historical_bugs.producer;
     for (name, producer) in plan.producers.iter().filter(|(_, plan)| !plan.is_program()) {
         let app = ProducerApp {
             name: name.as_str().into(),
@@ -52,7 +52,7 @@ pub(crate) fn add_clients(
             output: output(member, group, policy)?,
             app: group.app.clone(),
             config: ConsumerConfig {
-                policy: plan.behaviour.consumer,
+                policy: plan.historical_bugs.consumer,
                 ..group.client_config(name, member)?
             },
             bootstrap: bootstrap.to_vec(),
@@ -69,7 +69,7 @@ pub(crate) fn add_clients(
             output: None,
             app: reader.app.clone(),
             config: ConsumerConfig {
-                policy: plan.behaviour.consumer,
+                policy: plan.historical_bugs.consumer,
                 ..reader.client_config(name)?
             },
             bootstrap: bootstrap.to_vec(),
