@@ -53,6 +53,6 @@ fn every_named_decision_and_every_api_is_reached() {
     missed.retain(|name| !reached.contains(name));
     assert!(
         missed.is_empty(),
-        "no campaign hits {missed:#?}\n`retrial hunt --reached --for 10m` shows which campaigns come close"
+        "no campaign hits {missed:#?}\n`retrial hunt --coverage --for 10m` shows which campaigns come close"
     );
 }

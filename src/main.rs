@@ -5,5 +5,5 @@ use std::process::ExitCode;
 use retrial_allocator as _;
 
 fn main() -> ExitCode {
-    retrial::cli::main().into()
+    retrial::cli::main(env!("RETRIAL_VERSION")).into()
 }

@@ -9,6 +9,7 @@ mod apache_kafka;
 mod browser;
 mod cleaning_crashes;
 mod clients;
+mod command_line;
 mod conformance;
 mod determinism;
 mod ending;

@@ -7,8 +7,8 @@
 //! }
 //! ```
 //!
-//! The program `retrial` does the work, so this crate needs nothing else, and no flags for your build. It is looked for in
-//! `PATH`, or in the variable `RETRIAL`.
+//! The `retrial` binary does the work, so this crate has no dependencies and needs no build flags. The binary is looked
+//! up in `PATH`, unless the environment variable `RETRIAL` gives its path.
 
 mod scenario;
 

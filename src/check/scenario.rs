@@ -1,17 +1,18 @@
-//! Starts the program `retrial`, and panics with its report.
+//! Runs the `retrial` binary, and panics with its report if it fails.
 
 use std::process::{Command, Output};
 use std::{env, ffi::OsString, ops::RangeInclusive, path::Path};
 
-/// How the program is installed, from a checkout of Retrial.
-const INSTALL: &str = "cargo install --path . --profile dev";
+/// How to install the binary from a checkout of Retrial.
+const INSTALL: &str = "cargo install --path . --locked";
 
-/// Runs a scenario file and its variants on every seed of the range. The path begins at the project's own folder, as in all
-/// tests.
+/// Runs a scenario file and its variants on every seed in the range. A relative path is resolved against the working
+/// directory, which `cargo test` sets to the package root.
 ///
 /// # Panics
-/// Panics if an expectation is not met on some seed. The message is retrial's report, with the line that repeats the first
-/// such seed.
+///
+/// Panics if the binary cannot be started, or if an expectation is not met on some seed. The message is Retrial's
+/// report, including the command that reproduces the failure.
 #[track_caller]
 pub fn scenario(file: impl AsRef<Path>, seeds: RangeInclusive<u64>) {
     let file = file.as_ref();

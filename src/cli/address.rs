@@ -1,4 +1,4 @@
-//! `HOST:PORT` on the command line, the addresses of several nodes counted from it, and names of nodes.
+//! Parses `HOST:PORT` arguments and node names, and derives the address of each node from the first one.
 
 use std::{net::IpAddr, str::FromStr};
 
@@ -8,12 +8,12 @@ use retrial_types::{BrokerId, node_id};
 /// The listener of the first broker.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Listen {
-    /// Its name, which says how it is secured: `SASL_SSL://HOST:PORT`.
+    /// The listener name, which selects the security protocol: `SASL_SSL` in `SASL_SSL://HOST:PORT`.
     pub name: String,
     pub address: Address,
 }
 
-/// The name of a listener that is given without one.
+/// The default listener name.
 const PLAINTEXT: &str = "PLAINTEXT";
 
 /// The advertised host, and the port if it differs from the bound one.
@@ -23,7 +23,7 @@ pub(crate) struct Advertise {
     port: Option<u16>,
 }
 
-/// A node by its name, as in scenario files: b2 or c1.
+/// A node name as in scenario files: `b2` or `c1`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Only(pub BrokerId);
 
@@ -61,7 +61,9 @@ impl FromStr for Advertise {
     fn from_str(text: &str) -> Result<Self, String> {
         let (host, port) = split(text)?;
         if is_any(&host) {
-            return Err(format!("no client can connect to {host}: name a host they can reach"));
+            return Err(format!(
+                "no client can connect to {host}: specify a host that they can reach"
+            ));
         }
         if port == Some(0) {
             return Err("no client can connect to port 0".into());
@@ -70,7 +72,7 @@ impl FromStr for Advertise {
     }
 }
 
-/// Splits a text into host and port; an IPv6 host is in brackets.
+/// Splits `HOST[:PORT]`. An IPv6 host is written in brackets.
 fn split(text: &str) -> Result<(String, Option<u16>), String> {
     host_and_port(text)
         .ok_or_else(|| "expected HOST:PORT, as in 127.0.0.1:9092 or [::1]:9092".to_owned())
@@ -91,13 +93,13 @@ fn host_and_port(text: &str) -> Option<(String, Option<u16>)> {
     Some((host.to_owned(), Some(port)))
 }
 
-/// True if the host is the unspecified address, which means all addresses of the machine.
+/// True for the wildcard address (`0.0.0.0` or `::`).
 fn is_any(host: &str) -> bool {
     host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified())
 }
 
 impl Listen {
-    /// Returns the address of the broker with that index: a port after the first one's, or a free one.
+    /// Returns the address of the node with this index: the first port plus the index, or port 0 if that was given.
     pub(crate) fn of(&self, index: u16) -> Option<Address> {
         Some(Address::new(self.address.host.clone(), nth_port(self.address.port, index)?))
     }
@@ -124,7 +126,7 @@ impl Advertise {
     }
 }
 
-/// Returns the port; `None` above 65535.
+/// Returns `None` if the port would exceed 65535. Port 0 (any free port) stays 0.
 fn nth_port(first: u16, index: u16) -> Option<u16> {
     if first == 0 { Some(0) } else { first.checked_add(index) }
 }

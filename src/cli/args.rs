@@ -1,60 +1,92 @@
-//! The command line as types.
+//! The clap definitions of the command line. Their doc comments are the text of `--help`.
 
 use std::{num::NonZeroUsize, ops::RangeInclusive, path::PathBuf, str::FromStr};
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
+use clap_complete::Shell;
 use retrial_hunt::Shard;
 use retrial_plan::{Controllers, Span};
 use retrial_report::Moment;
 
 use super::address::{Advertise, Listen, Only};
-use super::exit;
+use super::help::sections;
 
-/// A whole Kafka cluster on trial: run a scenario, see what happened and which guarantees held.
+/// Deterministic simulation testing for Kafka and its clients
+///
+/// Retrial runs a Kafka cluster and its producers and consumers in a seeded simulation, injects faults (crashes, power
+/// losses, network partitions), and checks which delivery guarantees held. The clients can be simulated or your own
+/// unmodified programs, and the brokers Retrial's or Apache Kafka's. A failure comes with its evidence and the seed
+/// that reproduces it.
 #[derive(Parser, Debug)]
-#[command(name = "retrial", version, after_help = exit::HELP, max_term_width = 100)]
+#[command(name = "retrial", version, after_help = sections("retrial"), max_term_width = 100)]
 pub(super) struct Args {
     #[command(subcommand)]
     pub verb: Verb,
 
-    /// Use ASCII signs only
+    /// Use only ASCII characters in the output
     #[arg(long, global = true)]
     pub ascii: bool,
 }
 
 #[derive(Subcommand, Debug)]
 pub(super) enum Verb {
-    /// Run scenarios: a file tells its story, several files or seeds are summed up
-    #[command(after_help = exit::HELP)]
+    /// Run scenarios and check their expectations
+    ///
+    /// One file with one seed prints the full report: timeline, logs, verdicts and evidence. Several files, or --seeds,
+    /// print a line for each variant and a summary.
+    #[command(after_help = sections("run"))]
     Run(Run),
-    /// Search seeds for an anomaly, in campaigns or in a file, and shrink what is found
-    #[command(after_help = exit::HELP)]
+    /// Search many seeds for a violation, and shrink what is found
+    ///
+    /// Each seed of a campaign generates a different cluster, workload and fault schedule. A scenario file is run with
+    /// each seed instead. Each finding is written as a scenario file.
+    #[command(after_help = sections("hunt"))]
     Hunt(Hunt),
-    /// Cut a failing trial down to the smallest scenario with the same anomaly and cause
+    /// Reduce a failing trial to a smaller scenario with the same anomaly and cause
+    #[command(after_help = sections("shrink"))]
     Shrink(Shrink),
-    /// Find the point of no return of a failing trial: the moment after which most futures fail
-    Futures(Futures),
-    /// Run what a trace file carries again, and compare
+    /// Find the moment after which a failing trial can hardly avoid its anomaly
+    ///
+    /// The trial is replayed up to several points in time and continued from each with different random choices. The
+    /// point of no return is where most of these forks fail.
+    #[command(alias = "futures", after_help = sections("forks"))]
+    Forks(Forks),
+    /// Rerun the trials of a trace file, and check that they repeat exactly
+    #[command(after_help = sections("replay"))]
     Replay(Replay),
-    /// Line up two runs of a scenario, and show where they part: two seeds, or something changed
+    /// Show where two runs of a scenario diverge, given another seed, variant or setting
+    #[command(after_help = sections("diff"))]
     Diff(Diff),
-    /// Run scenarios or campaigns on Apache Kafka itself, too, and list the verdicts that differ
+    /// Run scenarios or campaigns on both Retrial's brokers and Apache Kafka, and list the differences
+    #[command(after_help = sections("compare"))]
     Compare(Compare),
-    /// Try a scenario in the browser: change its text, see the run, keep the file. Also the games
+    /// Edit a scenario in the browser and see its run, or play a game
+    #[command(after_help = sections("play"))]
     Play(Play),
-    /// Write lessons as pages for a browser, with a list of contents, in English and Chinese
+    /// Write the lessons as HTML pages, in English and Chinese
+    #[command(after_help = sections("book"))]
     Book(Book),
     /// List scenarios with their titles
+    #[command(after_help = sections("list"))]
     List(List),
-    /// Explain a setting, guarantee, cause, event or verb, or how to try a scenario file by hand
+    /// Explain a scenario key, Kafka setting, guarantee, cause, event or action
+    #[command(after_help = sections("explain"))]
     Explain(Explain),
-    /// Print the JSON Schema of scenario files, for editors that complete and check
+    /// Print the JSON Schema of scenario files, for completion and validation in editors
+    #[command(after_help = sections("schema"))]
     Schema(Schema),
     /// Check scenario files without running them
+    #[command(after_help = sections("lint"))]
     Lint(Lint),
-    /// Serve real clients: the broker that trials test, on TCP ports and in a directory
-    #[command(after_help = exit::SERVE_HELP)]
+    /// Run Retrial's broker for real clients, on TCP ports and a data directory
+    #[command(after_help = sections("serve"))]
     Serve(Serve),
+    /// Print a shell completion script
+    #[command(after_help = sections("completions"))]
+    Completions(Completions),
+    /// Print the man page, or write one for each command
+    #[command(after_help = sections("man"))]
+    Man(Man),
 }
 
 #[derive(clap::Args, Debug)]
@@ -68,15 +100,15 @@ pub(super) struct Run {
     #[arg(value_parser = seed)]
     pub seed: Option<u64>,
 
-    /// Run every seed of this range, on all cores
+    /// Run every seed in this range, in parallel
     #[arg(long, value_name = "A..=B", allow_negative_numbers = true)]
     pub seeds: Option<Seeds>,
 
-    /// Run one variant; `base` is the scenario without any, `all` is both
+    /// The variant to run: its id, `base` (the scenario without a variant) or `all`
     #[arg(long, value_name = "ID", default_value = "all")]
     pub variant: String,
 
-    /// Override a value of the file: producers.shop.config.acks=all
+    /// Override a value in the file, as in producers.shop.config.acks=all
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub overrides: Vec<String>,
 
@@ -84,111 +116,115 @@ pub(super) struct Run {
     #[arg(long)]
     pub json: bool,
 
-    /// Print what real programs wrote to standard output and standard error, with time and machine
+    /// Print the standard output and standard error of real programs, with time and machine
     #[arg(long)]
     pub logs: bool,
 
-    /// Write everything that happened to this file (`replay` reads it)
+    /// Write every event to this file, for `retrial replay`
     #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
     pub trace: Option<PathBuf>,
 
-    /// Write a page for a browser to this file: the run as a picture, step by step
+    /// Write the run to this file as an interactive HTML page
     #[arg(long, value_name = "PAGE", conflicts_with_all = ["seeds", "json"])]
     pub html: Option<PathBuf>,
 
-    /// Run each seed twice and compare the traces' digests
+    /// Write the results to this file as JUnit XML, with one test case for each variant
+    #[arg(long, value_name = "FILE")]
+    pub junit: Option<PathBuf>,
+
+    /// Check determinism: run each seed twice and compare the trace digests
     #[arg(long)]
     pub twice: bool,
 
-    /// Let time pass as on the wall, with real programs as ordinary processes or containers
+    /// Run in wall-clock time, with real programs as ordinary processes or containers
     #[arg(long, conflicts_with = "twice")]
     pub real_time: bool,
 
-    /// Run the brokers and controllers of Apache Kafka itself: a release such as 4.4.0, which Maven brings, or the folder
-    /// of an unpacked one
+    /// Use Apache Kafka's brokers and controllers: a version such as 4.4.0 (fetched with Maven), or the directory of an
+    /// unpacked release
     #[arg(long, value_name = "VERSION|DIR", conflicts_with = "real_time")]
     pub kafka: Option<String>,
 
-    /// Threads to run trials on [default: all cores]
+    /// Number of trials to run in parallel [default: one per core]
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = jobs)]
     pub jobs: Option<NonZeroUsize>,
 
-    /// Ask for a prediction before the run
+    /// Ask the lesson's question before showing the run
     #[arg(long, conflicts_with_all = ["json", "seeds"])]
     pub ask: bool,
 }
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Hunt {
-    /// Campaigns, past behaviours of Kafka (see --list), or scenario files [default: the wide campaigns]
+    /// Campaigns, historical bugs (see --list) or scenario files [default: the general campaigns]
     #[arg(value_name = "CAMPAIGN|FILE")]
-    pub grounds: Vec<String>,
+    pub targets: Vec<String>,
 
-    /// List the campaigns and the past behaviours
+    /// List the campaigns and the historical bugs
     #[arg(long, exclusive = true)]
     pub list: bool,
 
-    /// Run the seeds of this range [default: from 0 on]
+    /// Run the seeds in this range [default: 0 upwards]
     #[arg(long, value_name = "A..=B", allow_negative_numbers = true)]
     pub seeds: Option<Seeds>,
 
-    /// Stop after this time, like 90s or 8h
+    /// Stop after this wall-clock time, such as 90s or 8h
     #[arg(long = "for", value_name = "TIME")]
     pub time: Option<Span>,
 
-    /// Do not stop at the first find
-    #[arg(long)]
-    pub go_on: bool,
+    /// Continue after the first finding
+    #[arg(long, alias = "go-on")]
+    pub keep_going: bool,
 
-    /// Override a value of each plan: historical-bugs.truncation=high-watermark
+    /// Override a value in each plan, as in historical-bugs.truncation=high-watermark
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub overrides: Vec<String>,
 
-    /// Take this variant of the scenario files
+    /// Use this variant of the scenario files
     #[arg(long, value_name = "ID")]
     pub variant: Option<String>,
 
-    /// Hunt in Apache Kafka itself: a release such as 4.4.0, which Maven brings, or the folder of an
-    /// unpacked one
+    /// Use Apache Kafka's brokers and controllers: a version such as 4.4.0 (fetched with Maven), or the directory of an
+    /// unpacked release
     #[arg(long, value_name = "VERSION|DIR")]
     pub kafka: Option<String>,
 
-    /// Run each drawn plan so many times more, with one of its faults moved onto an event. Plans that came
-    /// somewhere rare get more
+    /// Rerun each generated plan N times with one of its faults retimed to coincide with an event. Plans that hit rare
+    /// coverage points get more variations
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(..=100))]
     pub variations: u32,
 
-    /// Run one of N parts of the seeds, for one of N machines. K counts from 0
+    /// Run shard K of N of the seeds, to split a hunt across machines. K counts from 0
     #[arg(long, value_name = "K/N", default_value = "0/1")]
     pub shard: Shard,
 
-    /// The folder for finds, and for a journal from which the same command goes on [default: finds
-    /// go into the current folder]
+    /// The directory for findings, and for a journal from which the same command resumes [default: findings go into the
+    /// current directory]
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
 
-    /// Run nothing, and sum up the journals of all shards
-    #[arg(long, value_name = "JOURNAL", num_args = 1.., conflicts_with_all = ["grounds", "seeds", "out"])]
+    /// Run nothing, and summarise the journals of all shards
+    #[arg(long, value_name = "JOURNAL", num_args = 1.., conflicts_with_all = ["targets", "seeds", "out"])]
     pub merge: Vec<PathBuf>,
 
-    /// List all states and decisions that were reached, and how often in each campaign
-    #[arg(long)]
-    pub reached: bool,
+    /// List every coverage point that was hit, with its count in each campaign
+    #[arg(long, alias = "reached")]
+    pub coverage: bool,
 
-    /// Do not shrink the finds. Their plans are written only with --out
+    /// Do not shrink findings. Their plans are then written only with --out
     #[arg(long)]
     pub no_shrink: bool,
 
-    /// Threads to run trials on [default: all cores]
+    /// Number of trials to run in parallel [default: one per core]
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = jobs)]
     pub jobs: Option<NonZeroUsize>,
 
-    /// Print JSON lines instead of text: the journal, and then a line for each shrunk find
+    /// Print JSON lines instead of text: the journal, then one line for each shrunk finding
     #[arg(long)]
     pub json: bool,
 }
 
-/// A trial with an anomaly.
+/// The arguments that select a failing trial.
 #[derive(clap::Args, Debug)]
 pub(super) struct Failing {
     /// A scenario file
@@ -199,19 +235,19 @@ pub(super) struct Failing {
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = seed)]
     pub seed: Option<u64>,
 
-    /// Take the violation of this guarantee [default: the first anomaly]
+    /// Use the violation of this guarantee [default: the first anomaly]
     #[arg(long, value_name = "NAME")]
     pub guarantee: Option<String>,
 
-    /// Take this variant of the file
+    /// Use this variant of the file
     #[arg(long, value_name = "ID")]
     pub variant: Option<String>,
 
-    /// Override a value of the file: producers.shop.config.acks=all
+    /// Override a value in the file, as in producers.shop.config.acks=all
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub overrides: Vec<String>,
 
-    /// Threads to run trials on [default: all cores]
+    /// Number of trials to run in parallel [default: one per core]
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = jobs)]
     pub jobs: Option<NonZeroUsize>,
 
@@ -225,43 +261,43 @@ pub(super) struct Shrink {
     #[command(flatten)]
     pub failing: Failing,
 
-    /// The file to write [default: NAME-shrunk.scenario.toml, beside the scenario]
+    /// The file to write [default: NAME-shrunk.scenario.toml, next to the scenario]
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
 }
 
 #[derive(clap::Args, Debug)]
-pub(super) struct Futures {
+pub(super) struct Forks {
     #[command(flatten)]
     pub failing: Failing,
 
-    /// Futures to run from each moment
+    /// Number of forks to run from each point in time
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=10_000))]
     pub count: u64,
 }
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Replay {
-    /// A file that `run --trace` wrote
+    /// A file written by `run --trace`
     #[arg(value_name = "TRACE")]
     pub file: PathBuf,
 
-    /// Write a page for a browser to this file: the run as a picture, step by step
+    /// Write the run to this file as an interactive HTML page
     #[arg(long, value_name = "PAGE")]
     pub html: Option<PathBuf>,
 
-    /// Print what real programs wrote to standard output and standard error, with time and machine
+    /// Print the standard output and standard error of real programs, with time and machine
     #[arg(long, conflicts_with = "until")]
     pub logs: bool,
 
-    /// Stop at this moment, like 12.5s or e212, and show the cluster as it was
+    /// Stop at this time (12.5s) or event (e212), and show the state of the cluster
     #[arg(long, value_name = "TIME|EVENT", conflicts_with = "html")]
     pub until: Option<Moment>,
 }
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Diff {
-    /// A scenario file. The first run is the file as it is
+    /// A scenario file. The first run uses it unchanged
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
 
@@ -273,7 +309,7 @@ pub(super) struct Diff {
     #[arg(long, value_name = "ID")]
     pub variant: Option<String>,
 
-    /// A value that the second run changes: producers.shop.config.acks=all
+    /// Override a value for the second run, as in producers.shop.config.acks=all
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub overrides: Vec<String>,
 }
@@ -284,23 +320,23 @@ pub(super) struct Compare {
     #[arg(required = true, value_name = "FILE|DIR|CAMPAIGN")]
     pub paths: Vec<PathBuf>,
 
-    /// A release such as 4.4.0, which Maven brings, or the folder of an unpacked one
+    /// The Apache Kafka to use: a version such as 4.4.0 (fetched with Maven), or the directory of an unpacked release
     #[arg(long, value_name = "VERSION|DIR")]
     pub kafka: String,
 
-    /// Run every seed of this range [default: the seed of each file; a campaign has none]
+    /// Run every seed in this range; required for campaigns [default: the seed of each file]
     #[arg(long, value_name = "A..=B", allow_negative_numbers = true)]
     pub seeds: Option<Seeds>,
 
-    /// Run one variant; `base` is the scenario without any, `all` is both
+    /// The variant to run: its id, `base` (the scenario without a variant) or `all`
     #[arg(long, value_name = "ID", default_value = "all")]
     pub variant: String,
 
-    /// Write the plans of campaigns into this folder, as scenario files for `run`
+    /// Write the generated plans of campaigns into this directory, as scenario files
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
 
-    /// Threads to run trials on [default: all cores]
+    /// Number of trials to run in parallel [default: one per core]
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = jobs)]
     pub jobs: Option<NonZeroUsize>,
 
@@ -315,7 +351,7 @@ pub(super) struct Play {
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
 
-    /// The port of the page, on 127.0.0.1 [default: a free one]
+    /// The port to listen on, at 127.0.0.1 [default: a free port]
     #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
     pub port: u16,
 
@@ -326,98 +362,114 @@ pub(super) struct Play {
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Book {
-    /// The folder for the pages
+    /// The output directory
     #[arg(value_name = "DIR")]
     pub dir: PathBuf,
 
-    /// Folders of scenario files
+    /// Directories of scenario files
     #[arg(long, value_name = "DIR", default_values = ["scenarios/lessons", "scenarios/games"])]
     pub lessons: Vec<PathBuf>,
 }
 
 #[derive(clap::Args, Debug)]
 pub(super) struct List {
+    /// A directory with *.scenario.toml files
     #[arg(value_name = "DIR", default_value = "scenarios")]
     pub dir: PathBuf,
 }
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Explain {
-    /// acks, processed-at-most-once, committed-before-processing, power-loss, ..., or a scenario file; without a
-    /// name, lists them all
+    /// A name such as acks, processed-at-most-once or power-loss [default: list all names]
     pub name: Option<String>,
-    /// Of a scenario file: the programs of this variant
-    #[arg(long, value_name = "ID")]
-    pub variant: Option<String>,
 }
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Schema {
-    /// The schema of the lines that `run --json` prints
+    /// Print the schema of the `run --json` output instead
     #[arg(long)]
     pub lines: bool,
 }
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Lint {
+    /// Scenario files, or directories with *.scenario.toml files
     #[arg(required = true, value_name = "PATH")]
     pub paths: Vec<PathBuf>,
 }
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Serve {
-    /// Where brokers keep their data: DIR/broker-1, DIR/broker-2, ...
-    /// [default: a temporary directory, removed at the end]
+    /// The data directory; brokers use DIR/broker-1, DIR/broker-2, ... [default: a temporary directory, removed on
+    /// exit]
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
 
-    /// Where the first broker listens; the others take the ports after it. Port 0 takes free ones. The
-    /// listener's name says how it is secured, as in Kafka: SSL, SASL_SSL, SASL_PLAINTEXT or PLAINTEXT
+    /// The listener of the first broker; the others use the following ports, and port 0 picks free ones. As in Kafka,
+    /// NAME selects the security protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
     #[arg(long, value_name = "[NAME://]HOST:PORT", default_value = "127.0.0.1:9092")]
     pub listen: Listen,
 
-    /// Let everyone who reaches a public address in, without a password or certificate
+    /// Allow a public listener without authentication, or with passwords in clear text
     #[arg(long)]
     pub allow_everyone: bool,
 
-    /// The address that clients connect to, as Kafka's advertised.listeners; a port counts up with the
-    /// brokers [default: where they listen]
+    /// The address given to clients, like Kafka's advertised.listeners; the port increases by one per broker [default:
+    /// the listen address]
     #[arg(long, value_name = "HOST[:PORT]")]
     pub advertise: Option<Advertise>,
 
-    /// Brokers of the cluster [default: as many as the data directory holds, or 1]
+    /// Number of brokers [default: as many as the data directory holds, or 1]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=100))]
     pub brokers: Option<u16>,
 
-    /// Controllers that are not brokers: 1, 3 or 5 [default: the first 1, 3 or 5 brokers are the controllers]
+    /// Number of dedicated controllers: 1, 3 or 5 [default: the first 1, 3 or 5 brokers are also controllers]
     #[arg(long, value_name = "N", value_parser = controllers)]
     pub controllers: Option<u16>,
 
-    /// Run each node in a process of its own, so that one can be killed while the others go on: prepares the
-    /// data directory, and prints the commands
-    #[arg(long, requires = "data", conflicts_with = "only")]
-    pub apart: bool,
+    /// Prepare the data directory and print a command for each node, so that nodes run in separate processes and can be
+    /// killed individually
+    #[arg(long, alias = "apart", requires = "data", conflicts_with = "only")]
+    pub separate_processes: bool,
 
-    /// Run only this node of the cluster, as --apart says: b2 for a broker, c1 for a controller
+    /// Run only this node of a cluster prepared with --separate-processes: b2 for a broker, c1 for a controller
     #[arg(long, value_name = "NODE", requires = "data")]
     pub only: Option<Only>,
 
-    /// A setting of all brokers, by Kafka's name: log.flush.interval.messages=1
+    /// Set a Kafka broker setting on all brokers, as in log.flush.interval.messages=1
     #[arg(long = "set", value_name = "NAME=VALUE")]
     pub settings: Vec<String>,
 
-    /// A file of settings, like Kafka's server.properties. Other users of the machine can read passwords on a
-    /// command line, but not those in a file of your own. --set comes first
+    /// Read settings from a file like Kafka's server.properties; --set takes precedence. Prefer this for passwords,
+    /// because other users of the machine can see a command line
     #[arg(long, value_name = "FILE")]
     pub properties: Option<PathBuf>,
 
-    /// A user with whom a new cluster begins, as for kafka-storage: SCRAM-SHA-256=[name=alice,password=secret]
+    /// Create a user in a new cluster, as kafka-storage does: SCRAM-SHA-256=[name=alice,password=secret]
     #[arg(long, value_name = "CREDENTIAL")]
     pub add_scram: Vec<String>,
 
     /// Print JSON lines instead of text
     #[arg(long)]
     pub json: bool,
+}
+
+#[derive(clap::Args, Debug)]
+pub(super) struct Completions {
+    /// The shell to generate the script for
+    pub shell: Shell,
+}
+
+#[derive(clap::Args, Debug)]
+pub(super) struct Man {
+    /// Write retrial.1, retrial-run.1 and so on into this directory
+    #[arg(long, value_name = "DIR")]
+    pub out: Option<PathBuf>,
+}
+
+/// Returns the definition of the command line, from which help, completions and man pages are generated.
+pub fn command() -> clap::Command {
+    Args::command()
 }
 
 fn seed(text: &str) -> Result<u64, String> {
@@ -431,14 +483,14 @@ fn controllers(text: &str) -> Result<u16, String> {
 }
 
 fn jobs(text: &str) -> Result<NonZeroUsize, String> {
-    text.parse().map_err(|_| "expected a whole number from 1 on".to_owned())
+    text.parse().map_err(|_| "expected a positive whole number".to_owned())
 }
 
-/// `1..=200`, `0..10` (without its end), or one seed.
+/// A seed range: `1..=200`, `0..10` (end excluded), or a single seed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Seeds(pub RangeInclusive<u64>);
 
-/// Reads one end of a range.
+/// Parses one end of a range.
 fn bound(text: &str) -> Result<u64, String> {
     let seed = text.trim().parse();
     seed.map_err(|_| format!("`{text}` is not a seed: expected A..=B, like 1..=200"))

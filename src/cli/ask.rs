@@ -1,4 +1,4 @@
-//! The prediction before the run: people remember what they guessed wrong.
+//! `run --ask`: asks for a prediction before a lesson runs, because people remember what they guessed wrong.
 
 use std::io;
 
@@ -6,7 +6,7 @@ use retrial_scenario::Prediction;
 
 use super::streams::Streams;
 
-/// Asks until the input is an option's number; `None` at the end of the input.
+/// Prompts until the input is the number of an option. Returns `None` at end of input.
 pub(super) fn ask(predict: &Prediction, streams: &mut Streams) -> io::Result<Option<usize>> {
     streams.print(&format!("    {}\n", predict.ask))?;
     for (index, option) in predict.options.iter().enumerate() {
@@ -25,17 +25,18 @@ pub(super) fn ask(predict: &Prediction, streams: &mut Streams) -> io::Result<Opt
                 streams.print("\n")?;
                 return Ok(Some(answer));
             }
-            _ => streams.print(&format!("    a number from 1 to {}\n", predict.options.len()))?,
+            _ => streams
+                .print(&format!("    enter a number from 1 to {}\n", predict.options.len()))?,
         }
     }
 }
 
-/// Returns the prediction next to the right answer.
+/// Returns the sentence that compares the prediction with the correct answer.
 pub(super) fn compare(predict: &Prediction, answer: usize) -> String {
     let said = &predict.options[answer - 1];
     if answer == predict.answer {
-        format!("\n    You said {said}, and so it was.\n")
+        format!("\n    You said {said}, which is correct.\n")
     } else {
-        format!("\n    You said {said}. It was {}.\n", predict.options[predict.answer - 1])
+        format!("\n    You said {said}. The answer is {}.\n", predict.options[predict.answer - 1])
     }
 }

@@ -1,4 +1,4 @@
-//! `retrial book`: writes lessons as pages, with a list of contents, in English and Chinese.
+//! `retrial book`: writes the lessons as HTML pages with a table of contents, in English and Chinese.
 
 use std::{fs, path::Path};
 
@@ -10,10 +10,10 @@ use super::page::{Ran, page, run_all};
 use super::scenarios::{self, Loaded};
 use super::{args::Book, exit::Exit, streams::Streams};
 
-/// The Chinese texts of the lessons, beside them.
+/// The file, in a directory of lessons, with their Chinese texts.
 const CHINESE: &str = "chinese.toml";
 
-/// Where a page in one language finds the other one.
+/// The link from a page to its translation.
 struct OtherLanguage {
     name: &'static str,
     folder: &'static str,
@@ -22,7 +22,7 @@ struct OtherLanguage {
 const TO_CHINESE: OtherLanguage = OtherLanguage { name: "中文", folder: "zh/" };
 const TO_ENGLISH: OtherLanguage = OtherLanguage { name: "English", folder: "../" };
 
-#[allow(clippy::disallowed_methods, reason = "the user's folder, outside any trial")]
+#[allow(clippy::disallowed_methods, reason = "the user's directory, outside any trial")]
 pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
     let lessons = match scenarios::load(&args.lessons, &[], streams)? {
         Ok(lessons) => lessons,
@@ -40,7 +40,7 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
         }
     }
     let zh = args.dir.join("zh");
-    fs::create_dir_all(&zh).with_context(|| format!("failed to make {}", zh.display()))?;
+    fs::create_dir_all(&zh).with_context(|| format!("failed to create {}", zh.display()))?;
     let files: Vec<String> = lessons.iter().map(|lesson| file_of(&lesson.origin)).collect();
     for (index, lesson) in lessons.iter().enumerate() {
         let ran = run_all(&lesson.scenario, None);
@@ -62,14 +62,14 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
         scenarios::write(&dir.join("index.html"), &contents(&entries, &[beside], language))?;
     }
     for text in chinese.missing() {
-        streams.complain(&format!("not in Chinese: {text}\n"))?;
+        streams.complain(&format!("no Chinese translation: {text}\n"))?;
     }
     streams.print(&format!("\nopen {}\n", args.dir.join("index.html").display()))?;
     Ok(Exit::AsExpected)
 }
 
 fn file_of(origin: &Origin) -> String {
-    // Other signs have a meaning in an address.
+    // Other characters would need escaping in a URL.
     let name = scenarios::name(Path::new(&origin.file))
         .replace(|sign: char| !sign.is_alphanumeric() && !"-_.".contains(sign), "-");
     format!("{name}.html")

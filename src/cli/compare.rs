@@ -1,4 +1,5 @@
-//! `retrial compare`: runs scenarios and campaigns on this project's brokers and on Apache Kafka, and lists what differs.
+//! `retrial compare`: runs scenarios and campaigns on both Retrial's brokers and Apache Kafka, and lists the
+//! differences.
 
 use std::{
     fs,
@@ -24,12 +25,12 @@ use super::{
     sweep::{InOrder, threads},
 };
 
-/// Each trial takes seconds, so that more would take weeks.
+/// A trial on Apache Kafka takes seconds, so a larger comparison is almost certainly a typo.
 const MOST_TRIALS: usize = 10_000;
 
 const HEAD: &str = "| scenario | variant | seed | differs in | here | on Apache Kafka |\n|---|---|---|---|---|---|\n";
 
-/// A trial for both kinds of brokers.
+/// A trial to run on both kinds of broker.
 struct Pair {
     job: Job,
     scope: Scope,
@@ -42,7 +43,7 @@ struct Table<'s, 'io> {
     streams: &'s mut Streams<'io>,
 }
 
-/// Prints a table in Markdown, with a row for each difference, or one for a trial without any.
+/// Prints a Markdown table with one row per difference, or a single row for a trial without any.
 pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<Exit> {
     let (paths, campaigns): (Vec<_>, Vec<_>) =
         args.paths.iter().cloned().partition(|it| it.exists());
@@ -58,7 +59,7 @@ pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<E
     scenarios::warn(names.filter_map(|name| Renamed::find(NameKind::Campaign, name)), streams)?;
     pairs.extend(drawn(args, &campaigns)?);
     if pairs.len() > MOST_TRIALS {
-        bail!("these are too many trials for one comparison: at most {MOST_TRIALS} are allowed");
+        bail!("too many trials for one comparison: at most {MOST_TRIALS} are allowed");
     }
     let mut left_out: SortedMap<String, usize> = SortedMap::new();
     pairs.retain(|pair| {
@@ -67,10 +68,10 @@ pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<E
         false
     });
     for (why, trials) in left_out {
-        streams.complain(&format!("left out, trials: {trials}. {why}\n"))?;
+        streams.complain(&format!("skipped trials: {trials}. {why}\n"))?;
     }
     if pairs.is_empty() {
-        bail!("nothing to compare: all plans are left out");
+        bail!("nothing to compare: all plans were skipped");
     }
     if let Some(folder) = &args.out {
         write_drawn(&pairs, folder)?;
@@ -92,7 +93,7 @@ pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<E
             let text = if args.json { json(job, found) } else { rows(job, found) };
             table.rows.add(index, text);
             let ready = table.rows.take();
-            // A closed output shows again at the summary.
+            // A write error recurs, and is reported, when the summary is printed.
             let _ = table.streams.print(&ready);
         },
     );
@@ -103,7 +104,7 @@ pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<E
     Ok(if differing == 0 { Exit::AsExpected } else { Exit::NotAsExpected })
 }
 
-/// Returns the trials of files, and stops when they are too many.
+/// Returns the trials of the scenario files; at most one more than the limit, so that the caller can reject the range.
 fn written(args: &Compare, loaded: &[Loaded]) -> anyhow::Result<Vec<Pair>> {
     if loaded.is_empty() {
         return Ok(Vec::new());
@@ -116,7 +117,7 @@ fn written(args: &Compare, loaded: &[Loaded]) -> anyhow::Result<Vec<Pair>> {
     Ok(jobs.take(MOST_TRIALS + 1).map(|job| Pair { job, scope: Scope::Everything }).collect())
 }
 
-/// Does the same for campaigns. Each seed runs in all of them before the next one does.
+/// Returns the trials of the campaigns, ordered by seed and then by campaign, with the same limit.
 fn drawn(args: &Compare, campaigns: &[PathBuf]) -> anyhow::Result<Vec<Pair>> {
     let mut grounds = Vec::new();
     for name in campaigns {
@@ -136,9 +137,9 @@ fn drawn(args: &Compare, campaigns: &[PathBuf]) -> anyhow::Result<Vec<Pair>> {
     Ok(pairs)
 }
 
-/// Writes each drawn plan with its seed. The file runs on this project's brokers, and with `--kafka` on the others.
+/// Writes each generated plan with its seed. The file runs on Retrial's brokers, or with `--kafka` on Apache Kafka.
 fn write_drawn(pairs: &[Pair], folder: &Path) -> anyhow::Result<()> {
-    fs::create_dir_all(folder).with_context(|| format!("failed to make {}", folder.display()))?;
+    fs::create_dir_all(folder).with_context(|| format!("failed to create {}", folder.display()))?;
     for Pair { job, .. } in pairs.iter().filter(|pair| pair.scope == Scope::Claims) {
         let mut plan = Plan::clone(&job.plan);
         plan.run.apache_kafka = None;
@@ -148,7 +149,7 @@ fn write_drawn(pairs: &[Pair], folder: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns why the plan would not be the same on Apache Kafka.
+/// Returns why the plan cannot run unchanged on Apache Kafka, if it cannot.
 fn why_not(plan: &Plan) -> Option<String> {
     if plan.has_past_brokers() {
         return Some("Apache Kafka cannot switch the [historical-bugs] of its brokers".to_owned());

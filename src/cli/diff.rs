@@ -1,4 +1,4 @@
-//! `retrial diff`: runs a scenario twice, in two ways, and shows where the runs part.
+//! `retrial diff`: runs a scenario with and without a change, and shows where the runs diverge.
 
 use anyhow::bail;
 use retrial_report::{BASE, parting};
@@ -7,11 +7,11 @@ use retrial_trial::run_trial;
 use super::scenarios::{self, plan_of};
 use super::{args::Diff, exit::Exit, streams::Streams};
 
-/// Returns 0 also if the runs differ, because that is no failure.
+/// Exits with 0 even if the runs differ: that is the expected outcome, not a failure.
 pub(super) fn diff(args: &Diff, streams: &mut Streams) -> anyhow::Result<Exit> {
     let is_changed = args.seed.is_some() || args.variant.is_some() || !args.overrides.is_empty();
     if !is_changed {
-        bail!("what is different in the second run? Give --seed, --variant or --set");
+        bail!("the second run needs a change: pass --seed, --variant or --set");
     }
     let scenario = scenarios::load_one(&args.file, &[])?;
     let changed = scenarios::load_one(&args.file, &args.overrides)?;

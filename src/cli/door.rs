@@ -1,29 +1,29 @@
-//! From arguments to an exit code.
+//! The entry point: parses the arguments, dispatches to a command, and turns its result into an exit code.
 
 use std::{ffi::OsString, io};
 
-use clap::{Parser, error::ErrorKind};
+use clap::{FromArgMatches, error::ErrorKind};
 use retrial_report::Signs;
 
-use super::args::{Args, Verb};
+use super::args::{self, Args, Verb};
 use super::streams::{Audience, Streams};
 use super::{
-    book, compare, diff, exit::Exit, explain, hunt, lint, list, logging, play, replay, run, serve,
-    shrink,
+    book, compare, diff, exit::Exit, explain, hunt, lint, list, logging, manual, play, replay, run,
+    serve, shrink,
 };
 
-/// Runs the program with the process's arguments and streams.
-pub fn main() -> Exit {
+/// Runs the program with the process's arguments and standard streams. `version` is the text of `--version`.
+pub fn main(version: &'static str) -> Exit {
     logging::start();
     let mut out = anstream::stdout();
     let mut err = anstream::stderr();
     let mut input = io::BufReader::new(io::stdin());
     let streams = Streams::new(&mut out, &mut err, &mut input, Audience::Process);
-    enter(std::env::args_os(), streams)
+    enter(std::env::args_os(), version, streams)
 }
 
-/// Runs the program for a test with these arguments (the program's name first) and streams: 100 columns, no signals, no
-/// input. It writes colours; a caller that wants none wraps `out` in `anstream::StripStream`.
+/// Runs the program in-process for a test: 100 columns, no signal handlers, empty input. `args` starts with the program
+/// name. The output contains colour escapes.
 #[cfg(test)]
 pub(super) fn main_from<A: Into<OsString> + Clone>(
     args: impl IntoIterator<Item = A>,
@@ -31,14 +31,16 @@ pub(super) fn main_from<A: Into<OsString> + Clone>(
     err: &mut (dyn io::Write + Send),
 ) -> Exit {
     let mut input = io::empty();
-    enter(args, Streams::new(out, err, &mut input, Audience::Caller))
+    enter(args, env!("CARGO_PKG_VERSION"), Streams::new(out, err, &mut input, Audience::Caller))
 }
 
 fn enter<A: Into<OsString> + Clone>(
     args: impl IntoIterator<Item = A>,
+    version: &'static str,
     mut streams: Streams,
 ) -> Exit {
-    let args = match Args::try_parse_from(args) {
+    let matches = args::command().version(version).try_get_matches_from(args);
+    let args = match matches.and_then(|matches| Args::from_arg_matches(&matches)) {
         Ok(args) => args,
         Err(error) => return refuse(&error, &mut streams),
     };
@@ -49,7 +51,7 @@ fn enter<A: Into<OsString> + Clone>(
         Verb::Run(run) => run::run(run, &mut streams),
         Verb::Hunt(hunt) => hunt::hunt(hunt, &mut streams),
         Verb::Shrink(shrink) => shrink::shrink(shrink, &mut streams),
-        Verb::Futures(futures) => shrink::futures(futures, &mut streams),
+        Verb::Forks(forks) => shrink::forks(forks, &mut streams),
         Verb::Replay(replay) => replay::replay(replay, &mut streams),
         Verb::Diff(diff) => diff::diff(diff, &mut streams),
         Verb::Compare(compare) => compare::compare(compare, &mut streams),
@@ -60,13 +62,15 @@ fn enter<A: Into<OsString> + Clone>(
         Verb::Explain(explain) => explain::explain(explain, &mut streams),
         Verb::Lint(lint) => lint::lint(lint, &mut streams),
         Verb::Serve(serve) => serve::serve(serve, &mut streams),
+        Verb::Completions(completions) => manual::completions(completions, &mut streams),
+        Verb::Man(man) => manual::man(man, &mut streams),
     };
     let exit = ended.unwrap_or_else(|error| explain_failure(&error, &mut streams));
     let flushed = streams.out.flush().and_then(|()| streams.err.flush());
     if flushed.is_err() { Exit::Interrupted } else { exit }
 }
 
-/// Prints help and version as results, and all else as wrong usage.
+/// Prints a clap "error": help and version go to standard output and succeed; anything else is a usage error.
 fn refuse(error: &clap::Error, streams: &mut Streams) -> Exit {
     let text = error.render().ansi().to_string();
     let (written, exit) = match error.kind() {
@@ -78,12 +82,12 @@ fn refuse(error: &clap::Error, streams: &mut Streams) -> Exit {
     if written.is_err() { Exit::Interrupted } else { exit }
 }
 
-/// Reports an error that stopped a command. It is bad input, unless the reader of the output closed it.
+/// Reports the error that stopped a command. It counts as bad input, unless it is a broken pipe.
 fn explain_failure(error: &anyhow::Error, streams: &mut Streams) -> Exit {
     let unread = error
         .downcast_ref::<io::Error>()
         .is_some_and(|error| error.kind() == io::ErrorKind::BrokenPipe);
-    // Without a standard error there is no way to report the error.
+    // If standard error is closed too, the error cannot be reported.
     if unread || streams.complain(&format!("error: {error:#}\n")).is_err() {
         return Exit::Interrupted;
     }

@@ -1,12 +1,9 @@
-//! `retrial explain`: the meaning of a name in a scenario file or a report, or how to try a scenario by hand.
+//! `retrial explain` and `retrial schema`: documentation of the names in scenario files and reports.
 
-use std::path::Path;
-
-use retrial_report::{client_scripts, fit, lines_schema};
+use retrial_report::{fit, lines_schema};
 use retrial_scenario as scenario;
 
 use super::args::{Explain, Schema};
-use super::scenarios::{self, about, plan_of};
 use super::{exit::Exit, streams::Streams};
 
 pub(super) fn explain(args: &Explain, streams: &mut Streams) -> anyhow::Result<Exit> {
@@ -14,10 +11,6 @@ pub(super) fn explain(args: &Explain, streams: &mut Streams) -> anyhow::Result<E
         streams.print(&scenario::vocabulary(streams.look().width))?;
         return Ok(Exit::AsExpected);
     };
-    let file = Path::new(name);
-    if file.is_file() {
-        return explain_file(file, args, streams);
-    }
     match scenario::explain(name) {
         Ok(text) => {
             streams.print(&fit(text.trim_end(), streams.look().width))?;
@@ -27,8 +20,8 @@ pub(super) fn explain(args: &Explain, streams: &mut Streams) -> anyhow::Result<E
             let mut text = format!("error: nothing is named `{name}`\n");
             if similar.is_empty() {
                 text.push_str(
-                    "  = help: there are settings of Kafka, guarantees, causes, exemptions, facts, \
-                     events, actions, errors and the other words of scenario files\n",
+                    "  = help: `retrial explain` lists all names: Kafka settings, guarantees, causes, exemptions, facts, \
+                     events, actions, errors and the keys of scenario files\n",
                 );
             } else {
                 let names: Vec<String> = similar.iter().map(|name| format!("`{name}`")).collect();
@@ -45,20 +38,4 @@ pub(super) fn schema(args: &Schema, streams: &mut Streams) -> anyhow::Result<Exi
     let schema = if args.lines { lines_schema() } else { scenario::schema() };
     streams.print(&format!("{schema:#}\n"))?;
     Ok(Exit::AsExpected)
-}
-
-fn explain_file(file: &Path, args: &Explain, streams: &mut Streams) -> anyhow::Result<Exit> {
-    match scenarios::load_one(file, &[])? {
-        Ok(scenario) => {
-            let variant = args.variant.as_deref();
-            let plan = plan_of(&scenario, variant)?;
-            let about = about(&scenario, variant);
-            streams.print(&client_scripts(plan, about))?;
-            Ok(Exit::AsExpected)
-        }
-        Err(problems) => {
-            scenarios::complain(&[problems], streams)?;
-            Ok(Exit::BadInput)
-        }
-    }
 }

@@ -1,4 +1,5 @@
-//! Plays a scenario with `[game]` in the terminal: change settings until every seed ends as expected.
+//! `retrial play --terminal`: the player changes settings of a `[game]` scenario until every seed meets its
+//! expectations.
 
 use retrial_env::Lock;
 use std::{ops::RangeInclusive, path::Path, sync::Arc};
@@ -11,12 +12,12 @@ use retrial_trial::{Job, sweep};
 
 use super::{exit::Exit, scenarios, streams::Streams, sweep::threads};
 
-/// So many seeds run before the first failure is looked for.
+/// Seeds run in batches of this size, and stop after the first batch with a failure.
 const AT_ONCE: u64 = 100;
 
 const HELP: &str = "\
 KEY=VALUE     changes a setting: producers.shop.config.acks=all
-undo KEY      takes a change back
+undo KEY      reverts a change
 seeds         runs all seeds, up to the first that fails
 quit          ends the game
 ";
@@ -32,7 +33,7 @@ pub(super) fn play(file: &Path, streams: &mut Streams) -> anyhow::Result<Exit> {
         }
     };
     scenarios::warn(&scenario.warnings, streams)?;
-    let game = scenario.game.context("the file is no game: it has no [game]")?;
+    let game = scenario.game.context("the file is not a game: it has no [game] table")?;
     let seeds = scenario.seeds.clone();
     streams.print(&format!(
         "{}\n\n{}\nAt most {} settings may change, and {} seeds must end as expected.\n\n{HELP}",
@@ -78,9 +79,9 @@ pub(super) fn play(file: &Path, streams: &mut Streams) -> anyhow::Result<Exit> {
     }
 }
 
-/// Returns how many settings a change has: a table has several.
+/// Returns the number of settings in a change; an inline table may set several.
 fn settings(change: &str) -> Result<usize, String> {
-    // Plain text is no TOML, but it is one value.
+    // An unquoted string is not valid TOML, but counts as one value.
     let changed = changed_settings("", change)
         .or_else(|_| changed_settings("", &format!("{}=0", key_of(change))))?;
     Ok(changed.len())
@@ -90,7 +91,7 @@ fn key_of(change: &str) -> &str {
     change.split('=').next().unwrap_or_default().trim()
 }
 
-/// Runs the seeds up to the first that fails, and says how it went.
+/// Runs the seeds up to the first failure, and prints the outcome.
 fn is_won(scenario: &Scenario, streams: &mut Streams) -> anyhow::Result<bool> {
     let mut first = *scenario.seeds.start();
     let last = *scenario.seeds.end();
@@ -107,15 +108,14 @@ fn is_won(scenario: &Scenario, streams: &mut Streams) -> anyhow::Result<bool> {
     Ok(true)
 }
 
-/// Returns why the trial failed, on as many lines as that needs.
+/// Returns why the trial failed, one reason per line.
 fn reason(trial: &Trial) -> String {
     let mut tally = Tally::new(Arc::clone(&trial.plan), None);
     tally.add(trial);
     tally.first_failure.map_or(String::new(), |failure| failure.lines.join("\n"))
 }
 
-/// Runs a scenario with these seeds on all cores. Returns the seeds that did not end as expected, in order, with the
-/// reason.
+/// Runs these seeds in parallel. Returns the failing ones in ascending order, each with its reasons.
 pub(super) fn failures(scenario: &Scenario, seeds: RangeInclusive<u64>) -> Vec<(u64, String)> {
     let jobs: Vec<Job> =
         seeds.map(|seed| Job { plan: Arc::clone(&scenario.plan), variant: None, seed }).collect();

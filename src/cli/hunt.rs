@@ -1,4 +1,5 @@
-//! `retrial hunt`: runs seeds on all cores until a count, a time or the first find, and shrinks what it finds.
+//! `retrial hunt`: runs seeds in parallel until the range ends, time runs out or a violation is found, and shrinks the
+//! findings.
 
 use std::{
     ops::ControlFlow,
@@ -28,7 +29,7 @@ use super::{
 /// How often the journal is written.
 const SAVE_EVERY: Duration = Duration::from_secs(10);
 
-/// So many states and decisions are listed without `--reached`.
+/// The number of coverage points listed without `--coverage`.
 const RAREST: usize = 5;
 
 pub(super) fn hunt(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Exit> {
@@ -60,16 +61,16 @@ pub(super) fn hunt(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<E
 }
 
 fn list() -> String {
-    let mut text = "campaigns of a hunt that names none\n".to_owned();
+    let mut text = "general campaigns (the default)\n".to_owned();
     let wide = wide_campaigns().len();
     for (index, campaign) in campaigns().into_iter().enumerate() {
         if index == wide {
-            text.push_str("\ncampaigns that aim at one kind of bug\n");
+            text.push_str("\ncampaigns that target one kind of bug\n");
         }
         text.push_str(&format!("  {:32} {}\n", campaign.name, campaign.claim));
     }
     text.push_str(
-        "\npast behaviours, by number or name, and the campaign in which they are sought\n",
+        "\nhistorical bugs, by number or name, and the campaign that searches for each\n",
     );
     for entry in entries() {
         text.push_str(&format!("  {:4} {:32} {}\n", entry.number, entry.name, entry.campaign.name));
@@ -80,7 +81,7 @@ fn list() -> String {
 fn grounds(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Vec<Ground>> {
     let mut of_files = args.overrides.clone();
     of_files.extend(args.kafka.as_deref().map(run::prepare_release).transpose()?);
-    let mut names: Vec<&str> = args.grounds.iter().map(String::as_str).collect();
+    let mut names: Vec<&str> = args.targets.iter().map(String::as_str).collect();
     if names.is_empty() {
         names.extend(wide_campaigns().into_iter().map(|campaign| campaign.name));
     }
@@ -106,7 +107,7 @@ fn grounds(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Vec<Groun
     Ok(grounds)
 }
 
-/// Returns the options that decide what a seed does.
+/// Returns the flags that determine which trials a seed produces.
 fn command(args: &args::Hunt) -> String {
     let sets = args.overrides.iter().map(|set| format!(" --set {}", quoted(set)));
     let variant = args.variant.iter().map(|id| format!(" --variant {}", quoted(id)));
@@ -118,8 +119,8 @@ fn command(args: &args::Hunt) -> String {
     )
 }
 
-/// Runs seeds until one of the ends comes. True if that was Ctrl-C.
-#[allow(clippy::disallowed_methods, reason = "time on the wall, which changes no trial")]
+/// Runs seeds until a stop condition is met. Returns true if that was a signal.
+#[allow(clippy::disallowed_methods, reason = "wall-clock time, which affects no trial")]
 fn search(
     args: &args::Hunt,
     hunt: &Hunt,
@@ -127,13 +128,13 @@ fn search(
     streams: &mut Streams,
 ) -> anyhow::Result<bool> {
     let interrupt = match streams.audience {
-        // A scheduler ends its jobs with SIGTERM.
+        // Job schedulers stop their jobs with SIGTERM.
         Audience::Process => Interrupt::listen(&[SignalKind::terminate()]),
         Audience::Caller => Interrupt::default(),
     };
     let before = journal.summary.clone();
     if before.seeds > 0 {
-        streams.complain(&format!("Going on after {} seeds\n", before.seeds))?;
+        streams.complain(&format!("Resuming after {} seeds\n", before.seeds))?;
     }
     if is_over(args, &before) {
         return Ok(interrupt.finish());
@@ -145,10 +146,10 @@ fn search(
         journal.summary.merge(of_seed);
         let summary = &journal.summary;
         let rate = (summary.trials - before.trials) as f64 / began.elapsed().as_secs_f64();
-        line.show(streams.err, || format!("{}, {rate:.0} trials a second", totals(summary)));
+        line.show(streams.err, || format!("{}, {rate:.0} trials/s", totals(summary)));
         if saved.elapsed() > SAVE_EVERY {
             saved = Instant::now();
-            // The error shows at the last save.
+            // A write error recurs, and is reported, at the final save.
             let _ = journal.save();
         }
         let is_late = args.time.is_some_and(|time| began.elapsed() >= time.0);
@@ -161,7 +162,7 @@ fn search(
 }
 
 fn is_over(args: &args::Hunt, summary: &Summary) -> bool {
-    summary.is_not_deterministic() || (!args.go_on && !summary.found.is_empty())
+    summary.is_not_deterministic() || (!args.keep_going && !summary.found.is_empty())
 }
 
 fn totals(summary: &Summary) -> String {
@@ -169,16 +170,16 @@ fn totals(summary: &Summary) -> String {
     let hours = simulated.as_secs_f64() / 3600.0;
     let finds: u64 = found.iter().map(|found| found.count).sum();
     format!(
-        "seeds {seeds}, trials {trials}, simulated {hours:.2} h, states reached {}, finds {finds}",
+        "seeds {seeds}, trials {trials}, simulated {hours:.2} h, coverage points {}, findings {finds}",
         reached.len()
     )
 }
 
-/// Prints the summary, and returns the exit of its worst find.
+/// Prints the summary, and returns the exit code of the most severe finding.
 fn tell(journal: &HuntJournal, args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Exit> {
     let summary = &journal.summary;
     if summary.seeds == 0 {
-        bail!("no seed has run: this shard has none of the range");
+        bail!("no seed has run: none of the range belongs to this shard");
     }
     let exits = summary.found.iter().map(|found| match found.find.anomaly {
         Anomaly::NotDeterministic => Exit::NotDeterministic,
@@ -192,9 +193,9 @@ fn tell(journal: &HuntJournal, args: &args::Hunt, streams: &mut Streams) -> anyh
         streams.print(&format!("{}\n", serde_json::to_string(journal)?))?;
         return Ok(exit);
     }
-    let mut text = format!("{}\n{}", totals(summary), reached(summary, args.reached));
+    let mut text = format!("{}\n{}", totals(summary), reached(summary, args.coverage));
     for (why, seeds) in &summary.left_out {
-        text.push_str(&format!("left out, seeds: {seeds}. {why}\n"));
+        text.push_str(&format!("skipped seeds: {seeds}. {why}\n"));
     }
     text.push_str(&format!("build: {}\n", journal.build));
     for found in &summary.found {
@@ -210,12 +211,12 @@ fn tell(journal: &HuntJournal, args: &args::Hunt, streams: &mut Streams) -> anyh
     Ok(exit)
 }
 
-/// Returns the states and decisions that the fewest trials reached, or all of them with their grounds.
+/// Lists the rarest coverage points, or with `all` every point with its count in each campaign.
 fn reached(summary: &Summary, all: bool) -> String {
     let mut states: Vec<(u64, &String)> =
         summary.reached.iter().map(|(state, trials)| (trials.values().sum(), state)).collect();
     states.sort();
-    let mut text = "trials  that reached a state or a decision, the rarest first\n".to_owned();
+    let mut text = "trials  coverage point (rarest first)\n".to_owned();
     for (trials, state) in states.into_iter().take(if all { usize::MAX } else { RAREST }) {
         text.push_str(&format!("{trials:6}  {state}\n"));
         if all {
@@ -230,7 +231,7 @@ fn reproduce(journal: &HuntJournal, found: &FoundAnomaly) -> String {
     format!("retrial hunt {} --seeds {} {}", quoted(&found.ground), found.seeds[0], journal.options)
 }
 
-/// Shrinks a find, and writes it as a scenario file.
+/// Shrinks a finding and writes it as a scenario file.
 fn keep(
     args: &args::Hunt,
     hunt: &Hunt,
@@ -243,7 +244,7 @@ fn keep(
     }
     let again = reproduce(journal, found);
     let trial =
-        hunt.repeat(found).with_context(|| format!("the find did not come again: {again}"))?;
+        hunt.repeat(found).with_context(|| format!("the finding did not reproduce: {again}"))?;
     let name = match &found.find.anomaly {
         Anomaly::Violated(guarantee, cause) => format!("{guarantee}-{cause}"),
         other => other.to_string().replace(' ', "-"),
@@ -253,7 +254,7 @@ fn keep(
         scenarios::name(Path::new(&found.ground)),
         trial.seed
     );
-    // A real program finds its files beside the scenario.
+    // The paths of a real program are relative to the scenario file.
     let beside = trial.plan.has_programs().then(|| Path::new(&trial.plan.folder));
     let file = beside.or(args.out.as_deref()).unwrap_or(Path::new("")).join(name);
     let origin = format!("Found by {}: {again}", journal.build);

@@ -1,4 +1,4 @@
-//! Ctrl-C during a sweep: the finished trials are still summed up.
+//! Catches Ctrl-C during a sweep or a hunt, so that the finished trials are still summarised.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +15,7 @@ pub(super) struct Interrupt {
 }
 
 impl Interrupt {
-    /// Starts to listen for Ctrl-C, and for these signals. The second one ends the process at once.
+    /// Installs handlers for SIGINT and for `others`. The first signal sets the flag; a second one exits immediately.
     #[allow(clippy::disallowed_methods, reason = "the process's own signals, outside any trial")]
     pub(crate) fn listen(others: &[SignalKind]) -> Self {
         let interrupt = Interrupt::default();
@@ -39,7 +39,7 @@ impl Interrupt {
         interrupt
     }
 
-    /// Returns whether it was pressed. From now on the first signal ends the process.
+    /// Returns whether a signal arrived. From now on, the next signal exits immediately.
     pub(crate) fn finish(self) -> bool {
         self.pressed.swap(true, Ordering::Relaxed)
     }

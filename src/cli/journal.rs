@@ -1,4 +1,4 @@
-//! The journal of a hunt: a file from which a stopped hunt goes on, and which merges with those of other shards.
+//! The journal of a hunt: a checkpoint from which it resumes, and which can be merged with those of other shards.
 
 use std::{
     collections::BTreeSet,
@@ -13,15 +13,15 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::scenarios;
 
-/// No journal is larger, in bytes.
+/// The size limit of a journal, in bytes.
 const LARGEST: u64 = 64 << 20;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct HuntJournal {
-    /// The release and a hash of this program. A seed means nothing without them.
+    /// The version and a hash of this binary. A seed is only meaningful for one build.
     pub build: String,
     grounds: Vec<String>,
-    /// The options that decide what a seed does.
+    /// The flags that determine which trials a seed produces.
     pub options: String,
     first_seed: u64,
     shards: Vec<String>,
@@ -31,7 +31,7 @@ pub(super) struct HuntJournal {
 }
 
 impl HuntJournal {
-    /// Returns the journal that this hunt has in the folder, or a new one.
+    /// Loads this hunt's journal from the directory, or starts a new one.
     pub fn open(
         folder: Option<&Path>,
         options: String,
@@ -49,11 +49,11 @@ impl HuntJournal {
         };
         if let Some(folder) = folder {
             fs::create_dir_all(folder)
-                .with_context(|| format!("failed to make {}", folder.display()))?;
+                .with_context(|| format!("failed to create {}", folder.display()))?;
         }
         if let Some(file) = journal.file.as_deref().filter(|file| file.exists()) {
             let earlier = HuntJournal::read(file)?;
-            journal.fits(&earlier, file).context("choose another folder for --out")?;
+            journal.fits(&earlier, file).context("choose another directory for --out")?;
             ensure!(
                 hunt.has_seeds(earlier.summary.seeds),
                 "{} has more seeds than --seeds",
@@ -71,10 +71,10 @@ impl HuntJournal {
             |it: &HuntJournal| it.summary.found.iter().all(|found| !found.seeds.is_empty());
         journal
             .filter(is_whole)
-            .with_context(|| format!("{} is no journal of a hunt", file.display()))
+            .with_context(|| format!("{} is not a hunt journal", file.display()))
     }
 
-    /// Fails if a seed means something else in the other journal.
+    /// Fails if the other journal belongs to a different hunt, in which the same seed produces different trials.
     fn fits(&self, other: &HuntJournal, file: &Path) -> anyhow::Result<()> {
         let [own, theirs] = [self, other].map(|it| {
             format!(
@@ -87,13 +87,13 @@ impl HuntJournal {
         });
         ensure!(
             own == theirs,
-            "{} is of another hunt:\n  {theirs}\nand not:\n  {own}",
+            "{} belongs to another hunt:\n  {theirs}\ninstead of:\n  {own}",
             file.display()
         );
         Ok(())
     }
 
-    /// Replaces the file in one step, so that a killed hunt leaves a whole one.
+    /// Replaces the file atomically, so that a killed hunt leaves a complete journal.
     pub fn save(&self) -> anyhow::Result<()> {
         let Some(file) = &self.file else { return Ok(()) };
         let next = file.with_extension("next");
@@ -101,7 +101,7 @@ impl HuntJournal {
         fs::rename(&next, file).with_context(|| format!("failed to write {}", file.display()))
     }
 
-    /// Returns the sum of all shards of one hunt.
+    /// Merges the journals of one hunt. Fails unless every shard occurs exactly once.
     pub fn merged(files: &[PathBuf]) -> anyhow::Result<HuntJournal> {
         let mut sum = HuntJournal::read(&files[0])?;
         for file in &files[1..] {
@@ -114,13 +114,16 @@ impl HuntJournal {
         let whole: BTreeSet<String> =
             (0..count).map(|index| Shard { index, count }.to_string()).collect();
         if whole != sum.shards.iter().cloned().collect() {
-            bail!("each shard of the hunt is needed once, and these are {}", sum.shards.join(", "));
+            bail!(
+                "each shard of the hunt is needed exactly once, but these are {}",
+                sum.shards.join(", ")
+            );
         }
         Ok(sum)
     }
 }
 
-/// Returns the name, and for a file a hash of its plan. That does not cover the files of its programs.
+/// Returns the name, plus a hash of the plan for a scenario file. The hash does not cover the files of its programs.
 fn describe(ground: &Ground) -> String {
     match ground.written() {
         Some(plan) => format!("{} ({:016x})", ground.name, xxh3_64(plan.as_bytes())),

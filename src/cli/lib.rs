@@ -1,9 +1,22 @@
-//! The command line: reads arguments and files, calls the testbed, prints, and returns an exit code.
+//! The command line: parses arguments, reads files, calls the testbed, prints the results and returns an exit code.
 //!
-//! Each command has a file (`run`, `hunt`, `shrink`, `replay`, `diff`, `compare`, `play`, `book`, `list`, `explain`, `lint`, `serve`). `args` has the command line as types,
-//! `exit` the exit codes; `scenarios` reads files, and `sweep` runs many trials on all cores. `testbed` judges and
-//! words all results; this crate only handles files, the terminal, wall time and threads. Standard output has the
-//! result, standard error progress and errors.
+//! The testbed crates run, check and format everything. This crate adds what they must not touch: files, the terminal,
+//! signals, wall-clock time and threads. Results go to standard output; progress and errors go to standard error.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `door` | the entry point, which dispatches to a command |
+//! | `args`, `address`, `help` | the clap definitions; examples, exit codes and environment variables for `--help` |
+//! | `exit` | exit codes |
+//! | `run`, `sweep`, `junit`, `ask` | `run`: one scenario in full, or many trials in parallel; `--junit`; `--ask` |
+//! | `hunt`, `journal` | `hunt`, and the checkpoint from which it resumes |
+//! | `shrink` | `shrink` and `forks` |
+//! | `replay`, `diff`, `compare` | commands that compare two runs |
+//! | `play`, `game`, `book`, `page` | HTML pages and games |
+//! | `list`, `lint`, `explain`, `manual` | commands that run no trial, including `schema`, `completions` and `man` |
+//! | `serve` | the broker on real sockets and disks |
+//! | `scenarios` | finds and loads scenario files |
+//! | `streams`, `progress`, `logging`, `interrupt` | output, progress bars, `RETRIAL_LOG` and Ctrl-C |
 
 mod address;
 mod args;
@@ -15,12 +28,15 @@ mod door;
 mod exit;
 mod explain;
 mod game;
+mod help;
 mod hunt;
 mod interrupt;
 mod journal;
+mod junit;
 mod lint;
 mod list;
 mod logging;
+mod manual;
 mod page;
 mod play;
 mod progress;
@@ -34,5 +50,7 @@ mod sweep;
 #[cfg(test)]
 mod tests;
 
+pub use args::command;
 pub use door::main;
 pub use exit::Exit;
+pub use help::{ENVIRONMENT, EXIT_CODES, SERVE_EXIT_CODES};

@@ -22,7 +22,7 @@ pub(super) fn list(args: &List, streams: &mut Streams) -> anyhow::Result<Exit> {
     }
     let look = streams.look();
     let width = rows.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
-    // On a narrow page the text stands below the name.
+    // In a narrow terminal the text goes below the name.
     let indent = if width + 42 <= look.width { width + 2 } else { 4 };
     for (name, about) in rows {
         let about = fit(&about.join("\n"), look.width - indent);

@@ -1,4 +1,4 @@
-//! Makes pages for a browser from a scenario's runs.
+//! Runs a scenario with its network messages recorded, and renders the runs as an HTML page.
 
 use std::sync::Arc;
 
@@ -11,16 +11,16 @@ use retrial_viewer::{Catalogue, Link, Page, Question, Shown};
 
 use super::scenarios::about;
 
-/// A judged trial, and the messages on its network.
+/// A checked trial, and the messages sent on its network.
 pub(super) type Ran = (Report, Vec<Message>);
 
-/// Runs and judges one trial.
+/// Runs and checks one trial.
 pub(super) fn run_one(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> Ran {
     let (trial, messages) = run_trial_with_messages(plan, variant, seed);
     (Report::new(trial), messages)
 }
 
-/// Runs a scenario and its variants, or one seed of the scenario alone.
+/// Runs a scenario and its variants. If a seed is given, runs only the base scenario with that seed.
 pub(super) fn run_all(scenario: &Scenario, seed: Option<u64>) -> Vec<Ran> {
     let variants = scenario.variants.iter().filter(|_| seed.is_none());
     let variants = variants.map(|variant| (Some(variant.id.as_str()), &variant.plan));
@@ -29,7 +29,7 @@ pub(super) fn run_all(scenario: &Scenario, seed: Option<u64>) -> Vec<Ran> {
     all.map(|(variant, plan)| run_one(plan, variant, seed)).collect()
 }
 
-/// Returns the page of a scenario's runs, in English without a `language`.
+/// Renders the page; in English if `language` is `None`.
 pub(super) fn page(
     scenario: &Scenario,
     origin: &Origin,

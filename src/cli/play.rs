@@ -1,7 +1,7 @@
-//! `retrial play`: a page on the loopback with a scenario's text, and beside it the run that the text describes.
+//! `retrial play`: an HTTP server on the loopback interface, whose page shows a scenario's text next to its run.
 //!
-//! The page sends the text after every change, or the changed settings of a game. The answer is a page like that of
-//! `run --html`, or the file's mistakes.
+//! After every edit the page posts the text, or the changed settings of a game. The response is a page like that of
+//! `run --html`, or the errors in the file.
 
 use std::io::{Cursor, Read};
 use std::{ops::RangeInclusive, path::Path};
@@ -17,10 +17,11 @@ use super::game::{self, failures};
 use super::page::{page, run_all};
 use super::{args::Play, exit::Exit, scenarios, streams::Streams};
 
-/// The page sends this header. A page of another site cannot, unless this server allows it.
+/// Protects against cross-site request forgery: another origin cannot send a custom header without a CORS preflight,
+/// which this server never grants.
 const FROM_PAGE: &str = "X-Retrial";
 
-/// The largest request: two scenarios as JSON, in which a sign may take two places.
+/// The size limit of a request: two scenarios as JSON strings, in which escaping may double each character.
 const MOST_BYTES: usize = 4 * Scenario::MAX_BYTES;
 
 type Answer = Response<Cursor<Vec<u8>>>;
@@ -33,8 +34,10 @@ pub(super) fn play(args: &Play, streams: &mut Streams) -> anyhow::Result<Exit> {
     let server = Server::http(("127.0.0.1", args.port))
         .map_err(|error| anyhow!("failed to listen on port {}: {error}", args.port))?;
     let address = server.server_addr();
-    streams
-        .print(&format!("http://{address}/ shows {}. Ctrl-C ends it.\n", args.file.display()))?;
+    streams.print(&format!(
+        "http://{address}/ shows {}. Press Ctrl-C to stop.\n",
+        args.file.display()
+    ))?;
     streams.out.flush()?;
     let mut desk = Desk {
         file: &args.file,
@@ -45,15 +48,15 @@ pub(super) fn play(args: &Play, streams: &mut Streams) -> anyhow::Result<Exit> {
     let first = desk.load(&desk.first).ok();
     scenarios::warn(first.iter().flat_map(|scenario| &scenario.warnings), streams)?;
     desk.game = first.as_ref().and_then(|scenario| scenario.game);
-    // A browser that is slow to read one answer still gets the next.
+    // One thread per request, so that a slow reader of one response does not block the next.
     std::thread::scope(|scope| {
         loop {
-            let mut request = server.recv().context("failed to take a request")?;
+            let mut request = server.recv().context("failed to accept a request")?;
             let desk = &desk;
             scope.spawn(move || {
                 let answer = desk.answer(&mut request);
                 let answer = answer.unwrap_or_else(|error| plain(400, &format!("{error:#}")));
-                // The browser closes the connection if the text has changed again.
+                // The browser closes the connection if the text has changed in the meantime.
                 let _ = request.respond(answer);
             });
         }
@@ -69,7 +72,7 @@ fn read(file: &Path) -> anyhow::Result<String> {
 struct Desk<'a> {
     file: &'a Path,
     port: u16,
-    /// The file's text at the start, whose settings a game changes.
+    /// The file's text at startup, to which a game's changes apply.
     first: String,
     game: Option<Game>,
 }
@@ -77,7 +80,7 @@ struct Desk<'a> {
 impl Desk<'_> {
     fn answer(&self, request: &mut Request) -> anyhow::Result<Answer> {
         if !self.is_from_page(request) {
-            return Ok(plain(403, "only the page of `retrial play` may ask"));
+            return Ok(plain(403, "only the page of `retrial play` may send requests"));
         }
         let mut text = String::new();
         request.as_reader().take(MOST_BYTES as u64 + 1).read_to_string(&mut text)?;
@@ -95,20 +98,20 @@ impl Desk<'_> {
                 self.seeds(&text, first.unwrap_or(1)..=last.unwrap_or(1))
             }
             (Method::Post, "/keep") if self.game.is_none() => self.keep(&text),
-            _ => Ok(plain(404, "there is nothing here")),
+            _ => Ok(plain(404, "not found")),
         }
     }
 
-    /// True unless the request comes from another site: by a name that leads here, or from one of its pages.
+    /// False for a request from another site, whether through DNS rebinding (a foreign `Host`) or from a foreign page.
     fn is_from_page(&self, request: &Request) -> bool {
-        // Browsers leave out the usual port.
+        // Browsers omit the default port.
         let host = header(request, "Host").unwrap_or_default();
         let (name, port) = host.split_once(':').unwrap_or((host, "80"));
         let is_here = ["127.0.0.1", "localhost"].contains(&name) && port == self.port.to_string();
         is_here && (*request.method() == Method::Get || header(request, FROM_PAGE).is_some())
     }
 
-    /// Reads the text that the page sent. In a game it is the changed settings, one in each line.
+    /// Loads the text that the page sent. In a game, that is the changed settings, one per line.
     fn load(&self, text: &str) -> Result<Scenario, Problems> {
         let shown = self.file.display().to_string();
         let name = scenarios::name(self.file);
@@ -124,7 +127,7 @@ impl Desk<'_> {
             let text = read(self.file)?.replace("\r\n", "\n");
             return Ok(html(&editor(&json!({ "file": self.file, "text": text }))));
         };
-        let scenario = self.load("").map_err(|_| anyhow!("the file has mistakes"))?;
+        let scenario = self.load("").map_err(|_| anyhow!("the file has errors"))?;
         let settings = settings_of(&self.first).map_err(|error| anyhow!(error))?;
         Ok(html(&game_page(&json!({
             "title": scenario.title,
@@ -136,21 +139,22 @@ impl Desk<'_> {
         }))))
     }
 
-    /// Writes the file, unless it is another one than the page has: `body` is the text that the page had, and the new
-    /// one, as JSON.
+    /// Saves the file, unless it has changed on disk since the page loaded it. `body` is a JSON array of the old and
+    /// the new text.
     fn keep(&self, body: &str) -> anyhow::Result<Answer> {
-        let [before, after]: [String; 2] = serde_json::from_str(body).context("not two texts")?;
+        let [before, after]: [String; 2] =
+            serde_json::from_str(body).context("expected an array of two strings")?;
         let now = read(self.file)?;
         if now.replace("\r\n", "\n") != before {
-            return Ok(plain(409, "not kept: the file has changed since. Load the page again"));
+            return Ok(plain(409, "not saved: the file has changed on disk. Reload the page"));
         }
-        // Browsers have one kind of line ends.
+        // Browsers normalise line endings to LF.
         let ends = if now.contains("\r\n") { "\r\n" } else { "\n" };
         scenarios::write(self.file, &after.replace('\n', ends))?;
-        Ok(plain(200, "kept"))
+        Ok(plain(200, "saved"))
     }
 
-    /// Runs the text and its variants, or one seed of the text alone.
+    /// Runs the scenario and its variants, or only the base scenario with the given seed.
     fn run(&self, text: &str, seed: Option<u64>) -> anyhow::Result<Answer> {
         let scenario = match self.load(text) {
             Ok(scenario) => scenario,
@@ -161,9 +165,9 @@ impl Desk<'_> {
         Ok(html(&page(&scenario, &origin, &run_all(&scenario, seed), &[], None)))
     }
 
-    /// Runs these seeds, and returns those that did not end as expected, each with a line that says why.
+    /// Runs these seeds, and returns the failing ones with their reasons.
     fn seeds(&self, text: &str, seeds: RangeInclusive<u64>) -> anyhow::Result<Answer> {
-        let Ok(scenario) = self.load(text) else { return Ok(plain(422, "the file has mistakes")) };
+        let Ok(scenario) = self.load(text) else { return Ok(plain(422, "the file has errors")) };
         let failed = failures(&scenario, seeds);
         let failed = failed.iter().map(|(seed, why)| json!({ "seed": seed, "why": why }));
         Ok(data(200, &Value::Array(failed.collect())))
@@ -175,11 +179,11 @@ fn header<'r>(request: &'r Request, name: &'static str) -> Option<&'r str> {
     found.map(|header| header.value.as_str())
 }
 
-/// Returns a number of a query like `first=1&last=50`.
+/// Returns a numeric parameter of a query string such as `first=1&last=50`.
 fn number(query: &str, key: &str) -> anyhow::Result<Option<u64>> {
     let mut pairs = query.split('&').filter_map(|pair| pair.split_once('='));
     let value = pairs.find(|(name, _)| *name == key).map(|(_, value)| value.parse());
-    value.transpose().with_context(|| format!("`{key}` is no number"))
+    value.transpose().with_context(|| format!("`{key}` is not a number"))
 }
 
 fn respond(status: u16, kind: &str, body: &str) -> Answer {

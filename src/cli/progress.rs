@@ -1,4 +1,4 @@
-//! The progress of a sweep, on standard error: a bar on a terminal, a few plain lines elsewhere.
+//! Progress on standard error: a bar on a terminal, and occasional plain lines otherwise.
 
 use std::{
     io::Write,
@@ -9,9 +9,9 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use super::streams::Streams;
 
-/// Without a terminal, one line per tenth of the runs.
+/// Without a terminal, a line is printed after each tenth of the runs.
 const SHARE: usize = 10;
-/// Fewer runs than this need no counter.
+/// Sweeps with fewer runs print no progress lines.
 const FEW: usize = 100;
 
 pub(super) enum Progress {
@@ -46,7 +46,7 @@ impl Progress {
         Ok(())
     }
 
-    /// Prints without damaging the bar.
+    /// Hides the bar while `print` runs.
     pub(crate) fn print_past<T>(&self, print: impl FnOnce() -> T) -> T {
         match self {
             Progress::Bar(bar) => bar.suspend(print),
@@ -64,13 +64,13 @@ impl Progress {
 /// Without a terminal, the time between two lines of a [`LiveLine`].
 const LINE_EVERY: Duration = Duration::from_secs(10);
 
-/// The state of work whose end is not known: one line that changes on a terminal, and a line now and then elsewhere.
+/// The status of open-ended work: a line that is updated in place on a terminal, and printed periodically otherwise.
 pub(super) enum LiveLine {
     Spinner(ProgressBar),
     Lines { last: Instant },
 }
 
-#[allow(clippy::disallowed_methods, reason = "time on the wall, which changes no trial")]
+#[allow(clippy::disallowed_methods, reason = "wall-clock time, which affects no trial")]
 impl LiveLine {
     pub(crate) fn new(streams: &Streams) -> Self {
         if streams.bar_is_seen() {
@@ -85,7 +85,7 @@ impl LiveLine {
             LiveLine::Spinner(spinner) => spinner.set_message(text()),
             LiveLine::Lines { last } if last.elapsed() >= LINE_EVERY => {
                 *last = Instant::now();
-                // The work goes on without its progress.
+                // Failing to print progress must not stop the work.
                 let _ = writeln!(err, "    {}", text());
             }
             LiveLine::Lines { .. } => {}

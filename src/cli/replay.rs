@@ -1,4 +1,4 @@
-//! `retrial replay`: runs the trials of a trace file again, and compares.
+//! `retrial replay`: reruns the trials of a trace file, and compares them with the recording.
 
 use anyhow::Context;
 use retrial_checker::Trial;
@@ -8,8 +8,8 @@ use retrial_viewer::{Page, Shown};
 use super::page::{Ran, run_one};
 use super::{args::Replay, exit::Exit, scenarios, streams::Streams};
 
-/// Returns the exit code of a run, or 3 if a trial did not repeat.
-#[allow(clippy::disallowed_methods, reason = "time on the wall, for the closing line alone")]
+/// Returns the exit code that `run` would, or 3 if a trial did not repeat exactly.
+#[allow(clippy::disallowed_methods, reason = "wall-clock time, only for the closing line")]
 pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exit> {
     let bytes = scenarios::read(&args.file, u64::MAX)?;
     let recordings =

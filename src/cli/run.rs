@@ -1,22 +1,28 @@
-//! `retrial run`: shows one scenario in full, and sums up several scenarios or seeds.
+//! `retrial run`: reports one scenario in full, or summarises several scenarios or seeds.
 
-use std::{sync::Arc, time::Instant};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use retrial_checker::Trial;
 use retrial_report::{
-    BASE, RELEASE, closing, difference, logs, trial_page, variant_line, write_trace,
+    BASE, RELEASE, Tally, closing, difference, logs, trial_page, variant_line, write_trace,
 };
 use retrial_scenario::Problems;
 use retrial_trial::{Release, run_trial};
 
 use super::args::{Run, Seeds};
+use super::junit::{CaseResult, FirstFailure, Junit};
 use super::page::{Ran, page, run_one};
 use super::scenarios::{self, Loaded, about};
 use super::sweep::{self, Case, Format};
 use super::{ask, exit::Exit, streams::Streams};
 
 pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
+    if let Some(file) = &args.junit {
+        // Fail before the trials if the file is not writable, and never leave the results of an earlier run in it.
+        Junit::new(streams.look()).write(file, Duration::ZERO)?;
+    }
     let mut overrides = args.overrides.clone();
     if args.real_time {
         overrides.push("run.real-time=true".to_owned());
@@ -30,26 +36,31 @@ pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
                     streams.print(&format!("{problem}\n"))?;
                 }
             }
+            if let Some(file) = &args.junit {
+                let mut junit = Junit::new(streams.look());
+                junit.add_problems(&problems);
+                junit.write(file, Duration::ZERO)?;
+            }
             scenarios::complain(&problems, streams)?;
             return Ok(Exit::BadInput);
         }
     };
     let cases = select(&loaded, &args.variant, args.seeds.as_ref(), args.seed)?;
     if args.kafka.is_some() && cases.iter().any(|case| case.plan.has_past_brokers()) {
-        streams.complain("note: [historical-bugs] changes only simulated clients. Apache Kafka does what its release does\n")?;
+        streams.complain("note: [historical-bugs] changes only simulated clients. Apache Kafka's brokers are not affected\n")?;
     }
     let one_file = args.paths.len() == 1 && args.paths[0].is_file();
     let tells = one_file && args.seeds.is_none() && !args.json;
     if args.ask && !tells {
-        bail!("--ask goes with one scenario file and one seed");
+        bail!("--ask needs exactly one scenario file and one seed");
     }
     if let Some(file) = &args.trace {
-        // An error here should come before the trials, not after them.
+        // Fail before the trials if the file is not writable.
         scenarios::write(file, "").context("failed to write the trace")?;
     }
     if let Some(file) = &args.html {
         if !tells {
-            bail!("--html goes with one scenario file");
+            bail!("--html needs exactly one scenario file");
         }
         scenarios::write(file, "").context("failed to write the page")?;
     }
@@ -61,13 +72,14 @@ pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
         repeats: if args.twice { sweep::Repeats::All } else { sweep::Repeats::Some },
         threads: sweep::threads(args.jobs),
         trace: args.trace.clone(),
+        junit: args.junit.clone(),
         shows_logs: args.logs,
         shows_holds: one_file,
     };
     sweep::sweep(cases, &options, streams)
 }
 
-/// Prepares a release of Apache Kafka, and returns the override that lets a plan run on it.
+/// Prepares a release of Apache Kafka, downloading it if necessary, and returns the override that selects it in a plan.
 pub(super) fn prepare_release(release: &str) -> anyhow::Result<String> {
     Release::prepare(release, &|what| eprintln!("{what}")).map_err(anyhow::Error::msg)?;
     Ok(format!("{RELEASE}{release}"))
@@ -105,8 +117,8 @@ pub(super) fn select(
     Ok(cases)
 }
 
-/// Shows one scenario: its first case in full, the others in a line each.
-#[allow(clippy::disallowed_methods, reason = "time on the wall, for the closing line alone")]
+/// Runs one scenario, and reports its first case in full and the others briefly.
+#[allow(clippy::disallowed_methods, reason = "wall-clock time, only for the closing line")]
 fn tell(
     args: &Run,
     loaded: &Loaded,
@@ -115,7 +127,7 @@ fn tell(
 ) -> anyhow::Result<Exit> {
     let look = streams.look();
     if args.ask && cases[0].variant.is_some() {
-        bail!("--ask asks about the scenario itself: leave out --variant");
+        bail!("--ask applies to the base scenario: omit --variant");
     }
     let answer = match (&loaded.scenario.predict, args.ask) {
         (Some(predict), true) => ask::ask(predict, streams)?,
@@ -126,11 +138,14 @@ fn tell(
     let began = Instant::now();
     let mut exit = Exit::AsExpected;
     let mut ran: Vec<Ran> = Vec::new();
+    let mut junit = Junit::new(look);
     for case in cases {
         let seed = *case.seeds.start();
         let variant = case.variant.as_deref();
+        let started = Instant::now();
         let (report, sent) = run_one(&case.plan, variant, seed);
-        exit = exit.worst(Exit::of_trial(&report.trial));
+        let mut tally = Tally::new(Arc::clone(&case.plan), case.variant.clone());
+        tally.wall = started.elapsed();
         if args.logs {
             streams.print(&logs(&report.trial))?;
         }
@@ -146,8 +161,22 @@ fn tell(
         } else {
             streams.print(&variant_line(&report, about, width, &look))?;
         }
+        let mut own_exit = Exit::of_trial(&report.trial);
         if args.twice {
-            exit = exit.worst(repeat(case, &report.trial, streams)?);
+            own_exit = own_exit.worst(repeat(case, &report.trial, &mut tally, streams)?);
+        }
+        exit = exit.worst(own_exit);
+        if args.junit.is_some() {
+            tally.add_report(&report);
+            let mut first_failure = FirstFailure::default();
+            first_failure.add(&report, &look);
+            junit.add(&CaseResult {
+                origin: &case.origin,
+                seeds: &case.seeds,
+                tally: &tally,
+                first_failure: &first_failure,
+                exit: own_exit,
+            });
         }
         ran.push((report, sent));
     }
@@ -157,10 +186,13 @@ fn tell(
     let shown: Vec<&Trial> = ran.iter().map(|(report, _)| &report.trial).collect();
     streams.print(&closing(&shown, &loaded.origin, began.elapsed(), &look))?;
     write_files(args, loaded, &ran)?;
+    if let Some(file) = &args.junit {
+        junit.write(file, began.elapsed())?;
+    }
     Ok(exit)
 }
 
-/// Writes the trace and the page that the command line asks for.
+/// Writes the files of `--trace` and `--html`.
 fn write_files(args: &Run, loaded: &Loaded, ran: &[Ran]) -> anyhow::Result<()> {
     let Loaded { scenario, origin } = loaded;
     if let Some(file) = &args.trace {
@@ -176,12 +208,18 @@ fn write_files(args: &Run, loaded: &Loaded, ran: &[Ran]) -> anyhow::Result<()> {
 }
 
 /// Runs a case again and compares the traces.
-fn repeat(case: &Case, first: &Trial, streams: &mut Streams) -> anyhow::Result<Exit> {
+fn repeat(
+    case: &Case,
+    first: &Trial,
+    tally: &mut Tally,
+    streams: &mut Streams,
+) -> anyhow::Result<Exit> {
     let again = run_trial(&case.plan, case.variant.as_deref(), first.seed);
     let Some(difference) = difference(first, &again) else {
         streams.print(&format!("    twice: the same trace, {}\n", first.digest()))?;
         return Ok(Exit::AsExpected);
     };
+    tally.differs(first.seed, &first.digest(), &again.digest());
     let text = format!("    ✗ not deterministic: {difference}\n");
     streams.print(&streams.look().finish(text))?;
     Ok(Exit::NotDeterministic)

@@ -1,4 +1,4 @@
-//! Reading scenario files: all of them, with all their problems, before any trial runs.
+//! Finds and loads scenario files. All files are validated, and all their problems reported, before any trial runs.
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use retrial_scenario::{Problems, Scenario};
 
 use super::streams::Streams;
 
-/// The ending of scenario files; other files in a directory are ignored.
+/// The suffix of scenario files; other files in a directory are ignored.
 const SUFFIX: &str = ".scenario.toml";
 
 /// A scenario and its file.
@@ -20,7 +20,7 @@ pub(super) struct Loaded {
     pub scenario: Scenario,
 }
 
-/// Returns a file's bytes, up to `most` of them.
+/// Reads at most `most` bytes of a file.
 #[allow(clippy::disallowed_methods, reason = "the user's files, outside any trial")]
 pub(super) fn read(file: &Path, most: u64) -> anyhow::Result<Vec<u8>> {
     let mut bytes = Vec::new();
@@ -35,7 +35,7 @@ pub(super) fn write(file: &Path, text: &str) -> anyhow::Result<()> {
     fs::write(file, text).with_context(|| format!("failed to write {}", file.display()))
 }
 
-/// Returns the scenario files in `paths` and below, sorted by name in each directory.
+/// Returns the given files and the scenario files below the given directories, sorted by name in each directory.
 pub(super) fn files(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for path in paths {
@@ -65,7 +65,7 @@ fn collect(dir: &Path, files: &mut Vec<PathBuf>) -> anyhow::Result<()> {
     let mut entries = entries(dir).with_context(|| format!("failed to list {}", dir.display()))?;
     entries.sort_by(|(one, _), (two, _)| one.cmp(two));
     for (path, kind) in entries {
-        // Links to directories are not followed, because they may lead back here.
+        // Symbolic links to directories are not followed, because they may form a cycle.
         if kind.is_dir() {
             collect(&path, files)?;
         } else if !path.is_dir() && path.to_string_lossy().ends_with(SUFFIX) {
@@ -75,25 +75,25 @@ fn collect(dir: &Path, files: &mut Vec<PathBuf>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns the scenario's name in reports: the file's name without its ending.
+/// Returns the scenario's name in reports: the file name without its suffix.
 pub(super) fn name(file: &Path) -> String {
     let name = file.file_name().unwrap_or(file.as_os_str()).to_string_lossy();
     let name = name.strip_suffix(SUFFIX).or_else(|| name.strip_suffix(".toml")).unwrap_or(&name);
     name.to_owned()
 }
 
-/// Loads one file. The inner error is all of its problems.
+/// Loads one file. The outer error is an I/O error; the inner one lists the problems in the file.
 pub(super) fn load_one(
     file: &Path,
     overrides: &[String],
 ) -> anyhow::Result<Result<Scenario, Problems>> {
     let shown = file.display().to_string();
-    // One byte more than allowed shows that the file is too large.
+    // One extra byte lets the loader detect that the file is too large.
     let bytes = read(file, Scenario::MAX_BYTES as u64 + 1)?;
     Ok(Scenario::load_bytes(&name(file), &shown, &bytes, overrides))
 }
 
-/// Loads every file in `paths` and below. The inner error is all problems of all files.
+/// Loads every file that [`files`] finds. The inner error lists the problems in all of them.
 pub(super) fn load(
     paths: &[PathBuf],
     overrides: &[String],
@@ -116,7 +116,7 @@ pub(super) fn load(
     Ok(if problems.is_empty() { Ok(loaded) } else { Err(problems) })
 }
 
-/// Prints the problems in their form for people.
+/// Prints the problems to standard error, in the style of rustc.
 pub(super) fn complain(problems: &[Problems], streams: &mut Streams) -> io::Result<()> {
     let texts: Vec<String> = problems.iter().map(Problems::coloured).collect();
     streams.complain(&texts.join("\n"))
@@ -147,7 +147,7 @@ pub(super) fn plan_of<'s>(
     Ok(&found.with_context(|| format!("no variant `{id}`"))?.plan)
 }
 
-/// Loads the plan of a file or of one of its variants. The file's problems are the error.
+/// Loads the plan of a file or of one of its variants. Problems in the file become the error.
 pub(super) fn load_plan(
     file: &Path,
     overrides: &[String],
@@ -159,7 +159,7 @@ pub(super) fn load_plan(
     plan_of(&scenario, variant).cloned()
 }
 
-/// Returns the scenario's summary, or the variant's own text, because the summary may be false for a variant.
+/// Returns the scenario's summary, or the variant's own description, because the summary may not hold for a variant.
 pub(super) fn about<'s>(scenario: &'s Scenario, variant: Option<&str>) -> Option<&'s str> {
     let Some(id) = variant else { return scenario.summary.as_deref() };
     scenario.variants.iter().find(|one| one.id == id)?.say.as_deref()

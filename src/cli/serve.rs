@@ -1,8 +1,17 @@
-//! `retrial serve`: the broker that trials test, on real TCP ports and in a real directory.
+//! `retrial serve`: the same broker that trials test, on real TCP ports and a real data directory.
 //!
-//! One process runs all nodes of a cluster, or each runs in a process of its own (`--apart`, `--only`). Broker N keeps its
-//! data in `DIR/broker-N`, even if it is the only one, so that brokers can be added later. All listeners are bound before
-//! any node starts, because port 0 becomes a real port only when it is bound.
+//! Either one process runs all nodes of the cluster, or each node has its own (`--separate-processes`, `--only`).
+//! Broker N keeps its data in `DIR/broker-N` even if it is the only one, so that brokers can be added later. All
+//! listeners are bound before any node starts, because port 0 is resolved only by binding.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `settings`, `properties` | broker settings from `--set` and `--properties` |
+//! | `security`, `first_user` | TLS, SASL and ACLs; `--add-scram` |
+//! | `directory`, `files` | the layout of the data directory; the file descriptor budget |
+//! | `cluster` | starts, runs and shuts down the nodes |
+//! | `apart`, `signals` | `--separate-processes`; shutdown and network partitions by signal |
+//! | `announce` | the lines on standard output |
 
 mod announce;
 mod apart;
@@ -44,8 +53,8 @@ pub(super) fn serve(args: &Serve, streams: &mut Streams) -> anyhow::Result<Exit>
     };
     if args.listen.is_any() && args.advertise.is_none() {
         bail!(
-            "clients cannot connect to {}, the address of all interfaces: say with --advertise HOST what they \
-             are to be told",
+            "clients cannot connect to {}, the wildcard address: pass --advertise HOST with an address that \
+             they can reach",
             args.listen.address.host
         );
     }
@@ -65,24 +74,24 @@ pub(super) fn serve(args: &Serve, streams: &mut Streams) -> anyhow::Result<Exit>
         }
     };
     if streams.audience == Audience::Caller {
-        bail!("serve needs a process of its own: its end is a signal");
+        bail!("serve needs a process of its own: only a signal stops it");
     }
     logging::start_warnings();
-    // Only their owner may read the records and the passwords of users.
+    // The data directory holds records and credentials, so only its owner may read it.
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
     let (data, temporary) = match &args.data {
         Some(data) => (data.clone(), None),
         None => {
             let made = tempfile::Builder::new().prefix("retrial-").tempdir();
-            let made = made.context("failed to make a temporary directory")?;
+            let made = made.context("failed to create a temporary directory")?;
             (made.path().to_owned(), Some(made))
         }
     };
-    if args.apart {
+    if args.separate_processes {
         apart::check(&data, nodes, &args.listen)?;
     }
     directory::remember(&data, nodes)?;
-    if args.apart {
+    if args.separate_processes {
         runtime.block_on(apart::prepare(&data, nodes))?;
         let arguments: Vec<_> = std::env::args().collect();
         streams.print(&apart::commands(nodes, &arguments))?;
@@ -90,7 +99,7 @@ pub(super) fn serve(args: &Serve, streams: &mut Streams) -> anyhow::Result<Exit>
     }
     let exit =
         runtime.block_on(cluster::serve(args, cuts, nodes, config, security, &data, streams));
-    // This waits for syncs in progress.
+    // Dropping the runtime waits for any fsync in progress.
     drop(runtime);
     let removed = temporary.map_or(Ok(()), TempDir::close);
     let exit = exit?;
@@ -98,7 +107,7 @@ pub(super) fn serve(args: &Serve, streams: &mut Streams) -> anyhow::Result<Exit>
     Ok(exit)
 }
 
-/// Returns the settings of all brokers, or every mistake in them.
+/// Returns the configuration of all brokers, or every error in the settings.
 fn settings(
     args: &Serve,
     brokers: u16,
@@ -127,8 +136,8 @@ fn read_file(path: &Path) -> std::io::Result<String> {
     std::fs::read_to_string(path)
 }
 
-/// The fewest worker threads. Reads outside of the page cache, and writes while too much of it is dirty, block their
-/// thread. Kafka's `num.io.threads` exceeds the number of cores for the same reason.
+/// The minimum number of worker threads. A read that misses the page cache, or a write that is throttled by dirty
+/// pages, blocks its thread.
 const LEAST_THREADS: usize = 4;
 
 #[allow(clippy::disallowed_methods, reason = "the process's own threads, outside any trial")]

@@ -1,4 +1,4 @@
-//! `retrial shrink` and `retrial futures`: two ways to understand the anomaly of one trial.
+//! `retrial shrink` and `retrial forks`: two ways to narrow down the anomaly of one trial.
 
 use std::{path::Path, time::Duration};
 
@@ -10,7 +10,7 @@ use retrial_scenario::{NameKind, Renamed};
 use retrial_trial::Job;
 
 use super::{
-    args::{Failing, Futures, Shrink},
+    args::{Failing, Forks, Shrink},
     exit::Exit,
     progress::LiveLine,
     scenarios,
@@ -18,16 +18,14 @@ use super::{
     sweep::threads,
 };
 
-/// The width of a bar of the curve.
+/// The width of a full bar in the chart, in columns.
 const BAR: u64 = 20;
 
 /// Runs the trial that the command line names, and returns its first anomaly.
 fn failing(args: &Failing, streams: &mut Streams) -> anyhow::Result<(Job, Trial, Find)> {
     let plan = scenarios::load_plan(&args.file, &args.overrides, args.variant.as_deref(), streams)?;
     if !plan.is_repeatable() {
-        bail!(
-            "this needs trials that can be repeated: without real time, and without a real server"
-        );
+        bail!("this command needs a deterministic trial: no real time and no real server");
     }
     let job = Job { seed: args.seed.unwrap_or(plan.run.seed), plan, variant: None };
     let trial = job.run();
@@ -43,7 +41,7 @@ fn failing(args: &Failing, streams: &mut Streams) -> anyhow::Result<(Job, Trial,
     let Some(find) = finds.into_iter().next() else {
         let wanted = args.guarantee.as_deref().unwrap_or("guarantee that the file names");
         bail!(
-            "seed {} violates no {wanted}, and neither crashes nor stands still. A wrong fact is not enough",
+            "seed {} violates no {wanted}, and neither crashes nor stalls. An unmet fact is not enough",
             job.seed
         );
     };
@@ -56,7 +54,7 @@ pub(super) fn shrink(args: &Shrink, streams: &mut Streams) -> anyhow::Result<Exi
     let beside = file.with_file_name(format!("{}-shrunk.scenario.toml", scenarios::name(file)));
     let out = args.out.as_ref().unwrap_or(&beside);
     if job.plan.has_programs() && out.parent() != file.parent() {
-        bail!("--out must be in the scenario's folder, because its programs are there");
+        bail!("--out must be in the scenario's directory, because its programs are there");
     }
     let origin = format!("Shrunk from seed {} of {}.", job.seed, scenarios::name(file));
     let before = sizes(&trial);
@@ -85,7 +83,7 @@ pub(super) fn shrink_to_file(
 ) -> anyhow::Result<Shrunk> {
     let mut line = LiveLine::new(streams);
     let mut written = Ok(());
-    // Each smaller plan is written, so that Ctrl-C leaves the smallest so far.
+    // Each smaller plan is written at once, so that Ctrl-C leaves the smallest one so far.
     let shrunk = retrial_hunt::shrink(trial, find, threads, |shrunk| {
         line.show(streams.err, || format!("shrinking: {}", sizes(&shrunk.trial)));
         written = scenarios::write(file, &shrunk.to_file(origin));
@@ -112,13 +110,13 @@ pub(super) fn sizes(trial: &Trial) -> String {
     )
 }
 
-pub(super) fn futures(args: &Futures, streams: &mut Streams) -> anyhow::Result<Exit> {
+pub(super) fn forks(args: &Forks, streams: &mut Streams) -> anyhow::Result<Exit> {
     let (job, trial, find) = failing(&args.failing, streams)?;
     let mut line = LiveLine::new(streams);
     let curve =
         retrial_hunt::futures(&job, &find, args.count, threads(args.failing.jobs), |at, failed| {
             line.show(streams.err, || {
-                format!("from {:.3}s: {failed} of {} futures", at.as_secs_f64(), args.count)
+                format!("from {:.3}s: {failed} of {} forks", at.as_secs_f64(), args.count)
             });
         });
     line.finish();
@@ -136,7 +134,7 @@ pub(super) fn futures(args: &Futures, streams: &mut Streams) -> anyhow::Result<E
 }
 
 fn picture(curve: &Curve, trial: &Trial) -> String {
-    let mut text = format!("     from  futures with this anomaly, of {}\n", curve.futures);
+    let mut text = format!("     from  forks with this anomaly, of {}\n", curve.futures);
     let no_return = curve.no_return();
     for (position, (at, failed)) in curve.points.iter().enumerate() {
         let bar = "■".repeat((failed * BAR).div_ceil(curve.futures) as usize);
@@ -144,7 +142,7 @@ fn picture(curve: &Curve, trial: &Trial) -> String {
         text.push_str(&format!("{:8.3}s  {failed:3} {bar}{mark}\n", at.as_secs_f64()));
     }
     text.push_str(&match curve.points.get(no_return) {
-        None => "\nMost futures are spared until the last moment.\n".to_owned(),
+        None => "\nMost forks avoid the anomaly, even from the last point.\n".to_owned(),
         Some(_) if no_return == 0 => {
             "\nThe plan itself leads to the anomaly: timing hardly matters.\n".to_owned()
         }
@@ -159,7 +157,7 @@ fn picture(curve: &Curve, trial: &Trial) -> String {
     text
 }
 
-/// Returns the last events before a moment.
+/// Lists the last three events up to this time.
 fn around(trial: &Trial, at: Duration) -> String {
     let events = &trial.history.events;
     let next = events.partition_point(|event| u128::from(event.at) <= at.as_nanos());

@@ -1,15 +1,15 @@
-//! The streams for results, progress and answers.
+//! The standard streams of a command, which tests replace with buffers.
 
 use std::io::{self, BufRead, IsTerminal, Write};
 
 use retrial_report::{Look, Signs};
 
-/// The kind of the streams.
+/// Where the streams lead.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Audience {
     /// The process's own streams, with progress bars and signals.
     Process,
-    /// Buffers of a caller.
+    /// In-memory buffers of a test.
     Caller,
 }
 

@@ -1,6 +1,7 @@
-//! Many trials on all cores, with the same output whatever the number of threads.
+//! Runs many trials in parallel, with output that does not depend on the number of threads.
 //!
-//! Trials end in any order. Their lines are printed in the order of the cases, and sums do not depend on the order.
+//! Trials finish in any order. Their lines are buffered and printed in the order of the cases, and the totals are
+//! order-independent.
 
 use retrial_env::Lock;
 use std::time::{Duration, Instant};
@@ -15,10 +16,11 @@ use retrial_report::{
 use retrial_trial::Job;
 use retrial_types::SortedMap;
 
+use super::junit::{CaseResult, FirstFailure, Junit};
 use super::streams::{Audience, Streams};
 use super::{exit::Exit, interrupt::Interrupt, progress::Progress, scenarios};
 
-/// The most trials of one sweep. It keeps a line or two per trial until all earlier ones are done; split larger ranges.
+/// The limit on trials per sweep, which keeps a job and possibly some buffered output for each. Split larger ranges.
 const MOST_TRIALS: u64 = 10_000_000;
 
 /// One plan over its seeds.
@@ -41,15 +43,15 @@ pub(super) enum Format {
     JsonLines,
 }
 
-/// Which seeds run twice, so that their digests are compared.
+/// Which seeds run twice, as a check of determinism.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Repeats {
-    /// A few, if real programs take part. They might see something that is not simulated.
+    /// A sample, and only with real programs, which might observe something that is not simulated.
     Some,
     All,
 }
 
-/// Of so many seeds, the first runs twice.
+/// One seed in this many runs twice.
 const SAMPLE: u64 = 20;
 
 impl Repeats {
@@ -58,7 +60,7 @@ impl Repeats {
         let is_sample = (seed - case.seeds.start()).is_multiple_of(SAMPLE);
         let is_real = case.plan.has_programs() || case.plan.run.apache_kafka.is_some();
         let is_doubtful = is_real && case.plan.is_repeatable();
-        // A single trial is what somebody looks at, and --twice is for that.
+        // A single seed is repeated only on request, with `--twice`.
         let is_sweep = case.seeds.start() != case.seeds.end();
         match self {
             Repeats::All => 2,
@@ -73,22 +75,20 @@ pub(super) struct Options {
     pub repeats: Repeats,
     pub threads: usize,
     pub trace: Option<PathBuf>,
+    pub junit: Option<PathBuf>,
     /// True if the output of real programs is printed.
     pub shows_logs: bool,
     /// True if the guarantees that hold are listed, too.
     pub shows_holds: bool,
 }
 
-/// Returns the number of threads that `--jobs` asks for, or else that of the cores.
-#[allow(
-    clippy::disallowed_methods,
-    reason = "how many trials run side by side changes none of them"
-)]
+/// Returns the value of `--jobs`, or else the number of cores.
+#[allow(clippy::disallowed_methods, reason = "parallelism affects no trial")]
 pub(super) fn threads(jobs: Option<NonZeroUsize>) -> usize {
     jobs.or_else(|| std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get)
 }
 
-#[allow(clippy::disallowed_methods, reason = "time on the wall, for the summary alone")]
+#[allow(clippy::disallowed_methods, reason = "wall-clock time, only for the summary")]
 pub(super) fn sweep(
     cases: Vec<Case>,
     options: &Options,
@@ -138,11 +138,13 @@ pub(super) fn sweep(
             gather.done(index, report);
             if interrupt.is_pressed() {
                 let _ = gather.summary(began.elapsed(), Exit::Interrupted);
+                let _ = gather.write_junit(began.elapsed());
                 std::process::exit(i32::from(Exit::Interrupted.code()));
             }
         },
     );
     let mut gather = gather.into_inner();
+    gather.write_junit(began.elapsed())?;
     if let Some(error) = gather.failed_to_print.take() {
         return Err(error.into());
     }
@@ -154,7 +156,7 @@ pub(super) fn sweep(
     Ok(exit)
 }
 
-/// Pieces of text that arrive in any order and are printed in the order of their numbers.
+/// A reorder buffer: pieces of text arrive in any order and are released in the order of their indices.
 #[derive(Default)]
 pub(super) struct InOrder {
     waiting: SortedMap<usize, String>,
@@ -177,11 +179,11 @@ impl InOrder {
     }
 }
 
-/// The run that a job belongs to.
+/// The position of a job in the sweep.
 struct Place {
-    /// Index of its case.
+    /// The index of its case.
     case: usize,
-    /// Number of its seed, over all cases.
+    /// The index of its seed, counted across all cases.
     run: usize,
     /// False for the repetition of a seed.
     is_first: bool,
@@ -192,15 +194,18 @@ struct Place {
 struct Gathered {
     tally: Tally,
     origin: Origin,
-    /// Number of jobs that are not done.
+    seeds: RangeInclusive<u64>,
+    /// Kept only for `--junit`.
+    first_failure: FirstFailure,
+    /// The number of unfinished jobs.
     left: usize,
-    /// Digests of seeds of which one run is done, by seed.
+    /// By seed, the digest of a first run that is waiting for its repetition.
     digests: SortedMap<u64, String>,
 }
 
 struct Gather<'s, 'io> {
     cases: Vec<Gathered>,
-    /// By the index of the job.
+    /// Indexed by job.
     places: Vec<Place>,
     /// The case whose line is printed next.
     next: usize,
@@ -215,7 +220,10 @@ struct Gather<'s, 'io> {
 }
 
 impl<'s, 'io> Gather<'s, 'io> {
-    #[allow(clippy::disallowed_methods, reason = "time on the wall, for the lines' sake alone")]
+    #[allow(
+        clippy::disallowed_methods,
+        reason = "wall-clock time, only for the durations in the output"
+    )]
     fn new(
         cases: Vec<Case>,
         places: Vec<Place>,
@@ -227,6 +235,8 @@ impl<'s, 'io> Gather<'s, 'io> {
         let cases = cases.into_iter().map(|case| Gathered {
             tally: Tally::new(case.plan, case.variant),
             origin: case.origin,
+            seeds: case.seeds,
+            first_failure: FirstFailure::default(),
             left: 0,
             digests: SortedMap::new(),
         });
@@ -266,6 +276,9 @@ impl<'s, 'io> Gather<'s, 'io> {
                 }
             };
             self.lines.add(place.run, text);
+            if self.options.junit.is_some() {
+                case.first_failure.add(report, &self.look);
+            }
             if self.options.trace.is_some() {
                 self.traces.add(place.run, write_trace(trial, &case.origin));
             }
@@ -274,7 +287,7 @@ impl<'s, 'io> Gather<'s, 'io> {
             let digest = trial.digest();
             match case.digests.remove(&trial.seed) {
                 Some(other) if other != digest => {
-                    // Sorted, so that the order in which the runs ended does not matter.
+                    // Sorted, so that the output does not depend on which run finished first.
                     let mut both = [&other, &digest];
                     both.sort();
                     case.tally.differs(trial.seed, both[0], both[1]);
@@ -317,9 +330,20 @@ impl<'s, 'io> Gather<'s, 'io> {
         exits.fold(Exit::AsExpected, Exit::worst)
     }
 
+    fn write_junit(&self, wall: Duration) -> anyhow::Result<()> {
+        let Some(file) = &self.options.junit else { return Ok(()) };
+        let mut junit = Junit::new(self.look);
+        for Gathered { tally, origin, seeds, first_failure, left, .. } in &self.cases {
+            let is_undecided = *left > 0 && tally.failed == 0 && tally.difference.is_none();
+            let exit = if is_undecided { Exit::Interrupted } else { Exit::of_tally(tally) };
+            junit.add(&CaseResult { origin, seeds, tally, first_failure, exit });
+        }
+        junit.write(file, wall)
+    }
+
     fn summary(&mut self, wall: Duration, exit: Exit) -> io::Result<()> {
         self.progress.finish();
-        // After an interrupt, cases that did not begin are left out.
+        // After an interrupt, cases that never started are omitted.
         let begun = self.cases.iter().filter(|case| case.tally.runs > 0);
         let text = match self.options.format {
             Format::Text => {

@@ -8,7 +8,6 @@
 //! second tier (`cargo test -- --ignored`). They run in real time, which only bounds how long a test may wait.
 
 mod broker;
-mod by_hand;
 pub(crate) mod environment;
 mod golden;
 mod groups;

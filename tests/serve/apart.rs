@@ -32,7 +32,10 @@ async fn next_leader(env: &Env, brokers: &[Served; 3], last: usize) -> usize {
 fn a_cluster_goes_on_while_its_leader_is_killed_and_while_it_is_cut_off() {
     let data = tempfile::tempdir().unwrap();
     let data = data.path();
-    assert!(refused_in(data, &["--only", "b1"]).contains("run the command once with --apart"));
+    assert!(
+        refused_in(data, &["--only", "b1"])
+            .contains("run the command once with --separate-processes")
+    );
     let guide = prepare_apart(data, &["--brokers", "3"]);
     assert!(guide.contains("--brokers 3 --listen 127.0.0.1:0 --only b3"), "{guide}");
     assert!(refused_in(data, &["--only", "c1"]).contains("it has b1, b2, b3"));
@@ -71,9 +74,9 @@ fn a_node_can_be_cut_off_from_its_first_moment() {
     let mut starting = Starting::start_only(data.path(), "b1");
     starting.wait_for_handler(Signal::USR1);
     starting.signal(Signal::USR1);
-    assert_eq!(starting.complaint(), "cut off from the other nodes, until SIGUSR2\n");
+    assert_eq!(starting.complaint(), "partitioned from the other nodes until SIGUSR2\n");
     starting.signal(Signal::USR2);
-    assert_eq!(starting.complaint(), "connected to the other nodes again\n");
+    assert_eq!(starting.complaint(), "reconnected to the other nodes\n");
     // Until its node has started, it has nothing to stop in good order.
     starting.wait_for_handler(Signal::TERM);
     assert_eq!(starting.stop().0, Some(0));

@@ -28,7 +28,7 @@ fn with_files(files: u32, command: Command) -> Command {
 
 /// Prepares a directory for nodes in processes of their own, and returns the text that says how to run them.
 pub fn prepare_apart(data: &Path, args: &[&str]) -> String {
-    let args = [&["--data", data.to_str().unwrap(), "--apart"], args].concat();
+    let args = [&["--data", data.to_str().unwrap(), "--separate-processes"], args].concat();
     let output = command(&args).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()

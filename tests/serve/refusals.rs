@@ -54,7 +54,7 @@ fn a_broker_does_not_take_anothers_directory() {
     Served::start_in(data.path(), 2, &["--brokers", "2"]).stop();
     assert_says(&refused_in(data.path(), &["--brokers", "1"]), &["2 brokers", "--brokers 2"]);
     let inside = data.path().join("broker-1");
-    assert_says(&refused_in(&inside, &[]), &["one broker's own directory"]);
+    assert_says(&refused_in(&inside, &[]), &["directory of a single broker"]);
     let at = |number: &str| data.path().join(format!("broker-{number}"));
     fs::remove_dir_all(at("1")).unwrap();
     fs::rename(at("2"), at("1")).unwrap();
@@ -116,6 +116,6 @@ fn a_public_address_needs_security_or_an_explicit_flag() {
     let users = "listener.name.sasl_plaintext.plain.sasl.jaas.config=PlainLoginModule required user_a=\"hush\";";
     let settings = ["--set", "sasl.enabled.mechanisms=PLAIN", "--set", users];
     let readable = refused(&[&public[..], &["SASL_PLAINTEXT://0.0.0.0:0"], &settings].concat());
-    assert_says(&readable, &["passwords of PLAIN"]);
+    assert_says(&readable, &["PLAIN passwords"]);
     assert!(!readable.contains("hush"), "{readable}");
 }

@@ -1,7 +1,7 @@
-//! The output of `serve`: lines for people, or one JSON object per line for programs.
+//! The standard output of `serve`, as text or as JSON lines.
 //!
-//! Standard output has one line per broker once it is ready, and one when all have stopped. The JSON lines have the
-//! shape of the other commands' lines (`"v": 1`, `type`).
+//! There is one line per node once all are ready, and one when all have stopped. The JSON lines have the same envelope
+//! as those of the other commands (`"v": 1`, `type`).
 
 use std::{io, path::Path};
 
@@ -17,7 +17,7 @@ pub(super) enum Format {
     JsonLines,
 }
 
-/// Version of the lines' shape.
+/// The version of the JSON format.
 const VERSION: u32 = 1;
 
 #[derive(Serialize)]
@@ -32,7 +32,7 @@ struct Line<'a> {
 pub(super) enum Said<'a> {
     BrokerReady {
         broker: i32,
-        /// The address that clients connect to, also as bootstrap server.
+        /// The advertised address, which clients can also use as a bootstrap server.
         #[serde(serialize_with = "as_text")]
         address: &'a Address,
         #[serde(serialize_with = "as_text")]
@@ -82,12 +82,12 @@ impl<'a> Said<'a> {
                 let data = data.display();
                 format!("controller {name} is ready at {listening}, data in {data}\n")
             }
-            Said::Stopped => "stopped: everything is on the disk\n".into(),
+            Said::Stopped => "stopped: all data is on disk\n".into(),
         }
     }
 }
 
-/// Prints and flushes a line, because programs wait for it.
+/// Prints a line and flushes it, because scripts wait for it.
 pub(super) fn say(streams: &mut Streams, format: Format, what: &Said) -> io::Result<()> {
     let text = match format {
         Format::Text => what.text(),

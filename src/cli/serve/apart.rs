@@ -1,4 +1,4 @@
-//! `serve --apart`: prepares a cluster whose nodes run in processes of their own, and prints the command of each.
+//! `serve --separate-processes`: prepares the data directories of a cluster, and prints the command for each node.
 
 use std::{fmt::Write as _, path::Path};
 
@@ -11,18 +11,21 @@ use super::cluster;
 use super::directory::{self, Nodes};
 use crate::address::Listen;
 
-/// The files that are open while a directory is prepared.
+/// The flag and its former name.
+const FLAGS: [&str; 2] = ["--separate-processes", "--apart"];
+
+/// The limit on open files while a directory is prepared.
 const OPEN_FILES: usize = 4;
 
-/// Commands that crash, pause or cut off a node. `pkill` finds its process by the end of its command line.
+/// Commands that crash, pause or isolate a node. `pkill` matches the process by the end of its command line.
 const FAULTS: &str = "
-pkill -KILL -f 'only b1$'    a crash. Its command starts it again, and it is ready when the session of the
-                             crashed process has ended (broker.session.timeout.ms, 9 s)
-pkill -STOP -f 'only b1$'    a pause, which -CONT ends
-pkill -USR1 -f 'only b1$'    cut off from the other nodes, but not from clients; -USR2 ends that
+pkill -KILL -f 'only b1$'    crash b1. After a restart it becomes ready once the session of the crashed
+                             process has expired (broker.session.timeout.ms, 9 s)
+pkill -STOP -f 'only b1$'    pause b1; -CONT resumes it
+pkill -USR1 -f 'only b1$'    partition b1 from the other nodes, but not from clients; -USR2 heals
 ";
 
-/// Checks that all nodes can run as the command says.
+/// Checks that every node gets a usable socket path and port.
 pub(super) fn check(data: &Path, nodes: Nodes, listen: &Listen) -> anyhow::Result<()> {
     cluster::sockets(data)?;
     for (index, id) in (0..).zip(nodes.ids()) {
@@ -31,7 +34,7 @@ pub(super) fn check(data: &Path, nodes: Nodes, listen: &Listen) -> anyhow::Resul
     Ok(())
 }
 
-/// Gives each node its directory, all of one cluster.
+/// Formats the directory of each node, all with the same cluster id.
 pub(super) async fn prepare(data: &Path, nodes: Nodes) -> anyhow::Result<()> {
     let directories = (0..).map(|index| directory::of_node(data, nodes, index));
     let directories: Vec<_> = nodes.ids().zip(directories).collect();
@@ -47,7 +50,7 @@ pub(super) async fn prepare(data: &Path, nodes: Nodes) -> anyhow::Result<()> {
         cluster_id = cluster_id.or(known);
         opened.push((id, directory, env));
     }
-    let Some((_, _, first)) = opened.first() else { bail!("no node is asked for") };
+    let Some((_, _, first)) = opened.first() else { bail!("the cluster has no nodes") };
     let cluster_id = cluster_id.unwrap_or_else(|| new_cluster_id(&first.rng));
     for (id, directory, env) in &opened {
         let claimed = claim_directory(env, *id, &cluster_id).await;
@@ -56,13 +59,13 @@ pub(super) async fn prepare(data: &Path, nodes: Nodes) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns the command of each node: this process's own, with `--only` instead of `--apart`.
+/// Returns the command for each node: this process's command line, with `--only` instead of `--separate-processes`.
 pub(super) fn commands(nodes: Nodes, arguments: &[String]) -> String {
     let mut text = "Run each node in a terminal of its own:\n\n".to_owned();
     for id in nodes.ids() {
-        let words = arguments.iter().filter(|argument| *argument != "--apart");
+        let words = arguments.iter().filter(|argument| !FLAGS.contains(&argument.as_str()));
         let words: Vec<_> = words.map(|argument| quoted(argument)).collect();
-        // The node comes last, so that `pkill` tells b1 from b10.
+        // The node comes last, so that a `pkill` pattern can distinguish b1 from b10.
         let _ = writeln!(text, "    {} --only {}", words.join(" "), node_name(id));
     }
     text + FAULTS
@@ -74,8 +77,11 @@ mod tests {
 
     #[test]
     fn each_node_has_its_command() {
-        let words = ["retrial", "serve", "--apart", "--data", "it's here", "--set", "a.b=1"];
-        let nodes = Nodes::new(2, 1);
-        insta::assert_snapshot!(commands(nodes, &words.map(str::to_owned)));
+        let [new, old] = super::FLAGS.map(|flag| {
+            let words = ["retrial", "serve", flag, "--data", "it's here", "--set", "a.b=1"];
+            commands(Nodes::new(2, 1), &words.map(str::to_owned))
+        });
+        assert_eq!(new, old);
+        insta::assert_snapshot!(new);
     }
 }

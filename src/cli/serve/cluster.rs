@@ -1,4 +1,4 @@
-//! The nodes of one process, from binding their ports to their controlled shutdown.
+//! Runs the nodes of this process, from binding their ports to their controlled shutdown.
 
 use std::path::{Path, PathBuf};
 use std::{io, pin::pin, sync::Arc, time::Duration};
@@ -22,18 +22,19 @@ use super::files::{self, Files};
 use super::signals::{Cuts, Stops};
 use crate::{args::Serve, exit::Exit, streams::Streams};
 
-/// A start takes two or three seconds. After this time `serve` prints which brokers it waits for, and then repeats it.
+/// Startup normally takes two or three seconds. After this time `serve` reports which brokers it is waiting for, and
+/// repeats that periodically.
 const PATIENCE: Duration = Duration::from_secs(5);
 const LATER: Duration = Duration::from_secs(30);
 
-/// The connections of a node to those in other processes, and the signals that cut them.
+/// A node's connections to nodes in other processes, and the signals that partition and reconnect it.
 struct Link {
     sockets: Arc<real::NodeSockets>,
     cuts: Cuts,
 }
 
 impl Link {
-    /// Obeys the next signal. Waits forever if all nodes run in this process.
+    /// Handles the next signal. Never completes if all nodes run in this process.
     async fn obey(link: &mut Option<Link>) -> &'static str {
         match link {
             Some(Link { sockets, cuts }) => cuts.obey(sockets).await,
@@ -41,7 +42,7 @@ impl Link {
         }
     }
 
-    /// Obeys signals until `work` is done, and returns its result.
+    /// Handles signals until `work` completes, and returns its result.
     async fn obey_until<T>(
         link: &mut Option<Link>,
         work: impl Future<Output = T>,
@@ -66,7 +67,7 @@ struct Seat {
     endpoint: BrokerEndpoint,
 }
 
-/// Serves until a signal arrives or a node's storage fails. `cuts` are there for a node in a process of its own.
+/// Serves until a signal arrives or a node's storage fails. `cuts` is set if the node runs in a process of its own.
 pub(super) async fn serve(
     args: &Serve,
     cuts: Option<Cuts>,
@@ -91,14 +92,14 @@ pub(super) async fn serve(
     let known = known_cluster_id(&seats)?;
     if args.only.is_none() && known.is_some() && !security.first_users.is_empty() {
         streams.complain(
-            "--add-scram is left out, because the cluster exists already; kafka-configs changes its users\n",
+            "--add-scram is ignored because the cluster already exists; use kafka-configs to change its users\n",
         )?;
     }
     let starting = start(args, cluster, &seats, &config, security, known);
     let nodes = Link::obey_until(&mut link, starting, streams).await??;
     let mut stops = Stops::listen().context("failed to listen for signals")?;
     let (stop, _) = watch::channel(false);
-    // The brokers that still run, and so need the controller.
+    // The brokers that are still running, and therefore still need the controller.
     let (staying, _) = watch::channel(seats.iter().map(|seat| seat.endpoint.id).collect());
     let starting: Vec<_> = nodes.iter().map(Node::readiness).collect();
     let mut running = FuturesUnordered::new();
@@ -108,7 +109,7 @@ pub(super) async fn serve(
     let mut up = pin!(async { join_all(starting.iter().map(Readiness::wait)).await });
     let clock = &seats[0].env.clock;
     let mut patience = clock.now() + PATIENCE;
-    // True until all brokers are ready, when clients can be given their addresses.
+    // Addresses are announced only once all brokers are ready.
     let mut is_starting = true;
     let mut exit = Exit::AsExpected;
     loop {
@@ -119,7 +120,7 @@ pub(super) async fn serve(
                     std::process::exit(i32::from(Exit::Interrupted.code()));
                 }
                 is_starting = false;
-                streams.complain("stopping; a second signal ends the process at once\n")?;
+                streams.complain("stopping; a second signal exits immediately\n")?;
             }
             message = Link::obey(&mut link) => streams.complain(message)?,
             ended = running.next() => match ended {
@@ -150,37 +151,37 @@ pub(super) async fn serve(
 
 pub(super) fn sockets(data: &Path) -> anyhow::Result<real::NodeSockets> {
     let sockets = real::NodeSockets::new(data.to_owned());
-    sockets.with_context(|| format!("{} cannot be the directory of nodes", data.display()))
+    sockets.with_context(|| format!("{} cannot hold the nodes' sockets", data.display()))
 }
 
 fn limit_connections(args: &Serve, config: &mut BrokerConfig, files: Files) {
     const PER_ADDRESS: &str = "max.connections.per.ip";
     config.connection_files = files.connections;
     if !args.listen.is_loopback() && !config.settings.is_set(PER_ADDRESS) {
-        // So one address cannot lock out all others with connections on which it is silent.
+        // Otherwise one address could lock out all others with idle connections.
         let most = config.max_connections.min(files.connections).div_ceil(2);
         config.max_connections_per_ip = most;
-        // It is a setting, so that it stays when others change.
+        // Stored as a setting too, so that it survives dynamic reconfiguration.
         let set = config.settings.set(PER_ADDRESS, &most.to_string());
-        set.expect("half of what an INT holds");
+        set.expect("half of an INT is an INT");
     }
 }
 
-/// Runs one broker to its end.
+/// Runs one broker until it has shut down.
 async fn run(
     id: BrokerId,
     node: Node,
     mut stop: watch::Receiver<bool>,
     staying: &watch::Sender<SortedSet<BrokerId>>,
 ) -> anyhow::Result<()> {
-    // The senders exist as long as this function runs.
+    // The senders outlive this function, so waiting cannot fail.
     let stop = async { drop(stop.wait_for(|stop| *stop).await) };
     let others = async {
         staying.send_if_modified(|staying| staying.remove(&id));
         drop(staying.subscribe().wait_for(SortedSet::is_empty).await);
     };
     let ended = node.run_until(stop, others).await;
-    // The other brokers do not wait for one that failed.
+    // The other brokers must not wait for one that has failed.
     staying.send_if_modified(|staying| staying.remove(&id));
     ended.with_context(|| format!("broker {id} stopped by itself"))
 }
@@ -199,9 +200,9 @@ fn announce(
     Ok(())
 }
 
-/// Returns a message that names the brokers for which a slow start waits.
+/// Returns a message that names the brokers that are holding up startup.
 fn awaited(starting: &[Readiness]) -> String {
-    // The lists differ while metadata is on its way to a broker. The shortest one has the brokers for which all wait.
+    // The lists differ while metadata is propagating. The shortest names the brokers that all are waiting for.
     let least = starting.iter().map(Readiness::awaited).min_by_key(Vec::len).unwrap_or_default();
     let mut names: Vec<_> = least.iter().map(|id| id.0.to_string()).collect();
     match (names.pop(), &names[..]) {
@@ -244,7 +245,7 @@ pub(super) fn beyond(id: BrokerId) -> String {
     format!("there is no port for {}: the last one is 65535", node_name(id))
 }
 
-/// Returns how clients reach the node with that index, which is bound to `listen`.
+/// Returns the advertised endpoint of the node with this index, which is bound to `listen`.
 fn endpoint(
     args: &Serve,
     index: u16,
@@ -265,7 +266,7 @@ pub(super) fn open(data: PathBuf, open_files: usize) -> anyhow::Result<Env> {
     env.with_context(|| format!("failed to open {}", data.display()))
 }
 
-/// Ends the process as if killed, because its state is unknown after a panic; the next start recovers.
+/// Exits without cleanup, because the broker's state is unknown after a panic. The next start recovers the logs.
 fn crashed(task: &'static str) {
     eprintln!("error: the task {task} of a broker panicked");
     std::process::exit(i32::from(Exit::Crashed.code()));
@@ -279,7 +280,7 @@ async fn start(
     security: Security,
     known: Option<String>,
 ) -> anyhow::Result<Vec<Node>> {
-    let first = seats.first().expect("at least one node is asked for");
+    let first = seats.first().expect("the cluster has at least one node");
     let cluster_id = known.unwrap_or_else(|| new_cluster_id(&first.env.rng));
     let mut endpoints = Vec::new();
     for (index, id) in (0..).zip(nodes.ids()) {
@@ -315,8 +316,7 @@ async fn start(
     Ok(started)
 }
 
-/// Returns the id of the cluster to which the directories belong, if they are not new. Each broker checks its own
-/// directory.
+/// Returns the cluster id of the first directory that has one. Each broker checks its own directory against it later.
 fn known_cluster_id(seats: &[Seat]) -> anyhow::Result<Option<String>> {
     for seat in seats {
         let known = cluster_of(seat.env.disk.as_ref());

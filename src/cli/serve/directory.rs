@@ -1,7 +1,7 @@
-//! The directory of `--data`: it has one directory per node, which say how many brokers and controllers the cluster has.
+//! The layout of `--data`: one subdirectory per node, from which the numbers of brokers and controllers are inferred.
 //!
-//! A file has the number of brokers that are also controllers. It stays as it was at the first start: new, empty
-//! controllers could outvote the old ones, and would begin with metadata that has no topics.
+//! A file records how many brokers are also controllers. That number is fixed at the first start: new, empty
+//! controllers could outvote the old ones, and the cluster would lose its metadata.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -18,7 +18,7 @@ pub(super) struct Nodes {
 }
 
 impl Nodes {
-    /// Returns the nodes of a new cluster, with this many controllers that are not brokers.
+    /// Returns the nodes of a new cluster. `apart` is the number of dedicated controllers.
     pub(crate) fn new(brokers: u16, apart: u16) -> Self {
         let controllers = match apart {
             0 => Controllers::usual(brokers.into()),
@@ -39,7 +39,7 @@ impl Nodes {
     }
 }
 
-/// Returns the directory of the node that is the `index`-th of `nodes`.
+/// Returns the directory of the node at this index of [`Nodes::ids`].
 pub(super) fn of_node(data: &Path, nodes: Nodes, index: u16) -> PathBuf {
     data.join(match index.checked_sub(nodes.brokers) {
         None => format!("{BROKER}{}", index + 1),
@@ -52,8 +52,10 @@ const CONTROLLER: &str = "controller-";
 /// The file with the number of brokers that are also controllers.
 const VOTERS: &str = "voters";
 
-/// Returns the nodes to start: those that are asked for, or else those that the directory has, but at least one broker.
-/// Fewer brokers than it has would leave the others' partitions without a leader. Its controllers stay the same.
+/// Returns the nodes to start: those requested, or else those in the directory, and at least one broker.
+///
+/// Fails if fewer brokers are requested than the directory holds, which would leave partitions without a leader, or if
+/// the number of controllers would change.
 pub(super) fn nodes(
     data: &Path,
     brokers: Option<u16>,
@@ -61,7 +63,7 @@ pub(super) fn nodes(
 ) -> anyhow::Result<Nodes> {
     if data.join("meta.properties").exists() {
         bail!(
-            "{} is one broker's own directory: name the directory above it, which has it as broker-1",
+            "{} is the directory of a single broker: pass its parent, which must contain it as broker-1",
             data.display()
         );
     }
@@ -77,7 +79,7 @@ pub(super) fn nodes(
     if nodes.brokers < held.brokers {
         bail!(
             "{} holds the data of {} brokers: {} would leave partitions without a leader; \
-             start with --brokers {}, or leave it out",
+             start with --brokers {}, or omit the flag",
             data.display(),
             held.brokers,
             nodes.brokers,
@@ -86,7 +88,7 @@ pub(super) fn nodes(
     }
     if controllers.is_some_and(|controllers| controllers != apart) {
         bail!(
-            "{} holds a cluster with {apart} controllers that are not brokers, which cannot change: leave out \
+            "{} holds a cluster with {apart} dedicated controllers, which cannot change: omit \
              --controllers",
             data.display()
         );
@@ -94,7 +96,7 @@ pub(super) fn nodes(
     Ok(nodes)
 }
 
-/// Checks that the directory is ready for this node to run in a process of its own: all nodes must know of one cluster.
+/// Checks that the directory was prepared for separate processes, which must all share one cluster id.
 pub(super) fn check_prepared(data: &Path, nodes: Nodes, node: BrokerId) -> anyhow::Result<()> {
     let Some(index) = (0..).zip(nodes.ids()).find(|(_, id)| *id == node).map(|(index, _)| index)
     else {
@@ -104,7 +106,7 @@ pub(super) fn check_prepared(data: &Path, nodes: Nodes, node: BrokerId) -> anyho
     };
     if !of_node(data, nodes, index).join("meta.properties").exists() {
         bail!(
-            "{} is not prepared for this: run the command once with --apart instead of --only {}",
+            "{} is not prepared for this: run the command once with --separate-processes instead of --only {}",
             data.display(),
             node_name(node)
         );
@@ -112,7 +114,7 @@ pub(super) fn check_prepared(data: &Path, nodes: Nodes, node: BrokerId) -> anyho
     Ok(())
 }
 
-/// Returns the nodes that the directory has; no brokers if it is new.
+/// Returns the nodes that the directory holds; zero brokers if it is new.
 #[allow(clippy::disallowed_methods, reason = "the user's directory, outside any trial")]
 fn held(data: &Path) -> io::Result<Nodes> {
     let [brokers, apart] = [highest(data, BROKER)?, highest(data, CONTROLLER)?];
@@ -123,18 +125,19 @@ fn held(data: &Path) -> io::Result<Nodes> {
     match fs::read_to_string(data.join(VOTERS)) {
         Ok(text) => {
             let voters = text.trim().parse().map_err(|_| {
-                let message = format!("the file `{VOTERS}` has no number: `{}`", text.trim());
+                let message =
+                    format!("the file `{VOTERS}` does not contain a number: `{}`", text.trim());
                 io::Error::new(io::ErrorKind::InvalidData, message)
             })?;
             Ok(Nodes { controllers: Controllers::Combined(voters), ..nodes })
         }
-        // A new directory, or one from before there was the file.
+        // A new directory, or one written by a version without this file.
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(nodes),
         Err(error) => Err(error),
     }
 }
 
-/// Keeps the number of controllers for later starts, before any node has data.
+/// Records the number of controllers for later starts. Must be called before any node writes data.
 #[allow(clippy::disallowed_methods, reason = "the user's directory, outside any trial")]
 pub(super) fn remember(data: &Path, nodes: Nodes) -> anyhow::Result<()> {
     let Controllers::Combined(voters) = nodes.controllers else { return Ok(()) };
@@ -147,7 +150,7 @@ pub(super) fn remember(data: &Path, nodes: Nodes) -> anyhow::Result<()> {
         .with_context(|| format!("failed to write {}", file.display()))
 }
 
-/// Replaces a file of the directory as a whole.
+/// Replaces a file atomically.
 #[allow(clippy::disallowed_methods, reason = "the user's directory, outside any trial")]
 fn write(data: &Path, file: &Path, text: &str) -> io::Result<()> {
     let new = data.join("voters.tmp");
@@ -157,7 +160,7 @@ fn write(data: &Path, file: &Path, text: &str) -> io::Result<()> {
     fs::rename(&new, file)
 }
 
-/// Returns the highest number of such a directory; 0 in a new directory.
+/// Returns the highest number among the subdirectories with this prefix, or 0 if there are none.
 fn highest(data: &Path, kind: &str) -> io::Result<u16> {
     let entries = match fs::read_dir(data) {
         Ok(entries) => entries,
@@ -174,11 +177,11 @@ fn highest(data: &Path, kind: &str) -> io::Result<u16> {
 }
 
 #[cfg(test)]
-#[allow(clippy::disallowed_methods, reason = "files of the tests' own")]
+#[allow(clippy::disallowed_methods, reason = "temporary files of the tests")]
 mod tests {
     use super::*;
 
-    /// Formerly three brokers took the place of one as controllers, and two of them had no metadata.
+    /// Regression test: growing from one broker to three made all three controllers, two of them without metadata.
     #[test]
     fn controllers_stay_when_brokers_are_added() {
         let data = tempfile::tempdir().unwrap();
@@ -193,7 +196,7 @@ mod tests {
         assert_eq!(nodes(data.path(), None, None).unwrap(), grown);
         assert!(nodes(data.path(), None, Some(3)).is_err());
 
-        // From before there was the file.
+        // A directory written by a version without the file.
         let old = tempfile::tempdir().unwrap();
         fs::create_dir(old.path().join("broker-3")).unwrap();
         let three = Controllers::Combined(3);

@@ -1,13 +1,13 @@
-//! The number of files that the process may open, and their use.
+//! Divides the process's file descriptor limit (`RLIMIT_NOFILE`) among its brokers.
 //!
-//! Half of them may be connections of clients, and a quarter files of logs. The rest is for connections among the
-//! brokers, and for files that are open for a moment.
+//! Half is for client connections and a quarter for log files. The rest is for connections between brokers and for
+//! files that are open only briefly.
 
 use anyhow::bail;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Raises the limit as far as the process may, as Java's runtime does for Kafka, and returns it.
+/// Raises the soft limit to the hard limit, as the JVM does for Kafka, and returns the limit in effect.
 pub(super) fn raise_limit() -> usize {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let raised = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
@@ -15,12 +15,12 @@ pub(super) fn raise_limit() -> usize {
     limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX)
 }
 
-/// The files that one broker needs, with few clients and few partitions.
+/// The descriptors that one broker needs with few clients and few partitions.
 const LEAST_PER_BROKER: usize = 64;
-/// More open files of logs would save little time: to open a file again takes some microseconds.
+/// Keeping more log files open would save little: reopening one takes microseconds.
 const MOST_OF_LOGS: usize = 500;
 
-/// The files that each broker may open.
+/// The descriptor budget of one broker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Files {
     pub connections: usize,

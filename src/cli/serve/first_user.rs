@@ -1,16 +1,16 @@
-//! `--add-scram`: a user with whom a new cluster begins, in the words of `kafka-storage format`.
+//! `--add-scram`: an initial user of a new cluster, in the syntax of `kafka-storage format`.
 
 use retrial_metadata::MetadataRecord;
 use retrial_security::{ScramCredential, ScramMechanism, random_bytes};
 
 use super::settings::Mistake;
 
-/// Reads `SCRAM-SHA-256=[name=alice,password=secret]`. The mistake never repeats the text, which has a password.
+/// Parses `SCRAM-SHA-256=[name=alice,password=secret]`. The error never quotes the input, which contains a password.
 pub(super) fn read(text: &str) -> Result<MetadataRecord, Mistake> {
     let parsed = parse(text).filter(|(_, user, password)| !user.is_empty() && !password.is_empty());
     let (mechanism, user, password) = parsed.ok_or_else(|| {
         let help = "write --add-scram 'SCRAM-SHA-256=[name=alice,password=secret]'";
-        Mistake::new("--add-scram names no user", Some(help.into()))
+        Mistake::new("invalid --add-scram credential", Some(help.into()))
     })?;
     let salt = random_bytes::<16>().to_vec();
     let credential = ScramCredential::from_password(mechanism, password, salt);
@@ -21,7 +21,7 @@ fn parse(text: &str) -> Option<(ScramMechanism, &str, &str)> {
     let (mechanism, rest) = text.split_once('=')?;
     let mechanism = ScramMechanism::ALL.into_iter().find(|known| known.name() == mechanism)?;
     let fields = rest.strip_prefix("[name=")?.strip_suffix(']')?;
-    // A password may have commas.
+    // A password may contain commas.
     let (user, password) = fields.split_once(",password=")?;
     Some((mechanism, user.trim_matches('"'), password.trim_matches('"')))
 }

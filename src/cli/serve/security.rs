@@ -1,7 +1,7 @@
-//! The security of the clients' listener, from Kafka's settings.
+//! Builds the TLS, SASL and ACL configuration of the client listener from Kafka's settings.
 //!
-//! Departure: a broker has one listener for clients. So a setting with the listener's name before it and the same setting
-//! without it differ only in that the first wins.
+//! Departure: a broker has only one client listener, so a setting prefixed with `listener.name.NAME.` differs from the
+//! plain setting only in taking precedence.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use retrial_security::{Authorizer, Mechanism, PlainUsers};
 use super::settings::Mistake;
 use crate::address::Listen;
 
-/// A setting with secrets, and the one that names a file with them.
+/// The names of the type and location settings of a key store or trust store.
 struct Store {
     kind: &'static str,
     location: &'static str,
@@ -23,7 +23,7 @@ const KEY_STORE: Store = Store { kind: "ssl.keystore.type", location: "ssl.keyst
 const TRUST_STORE: Store =
     Store { kind: "ssl.truststore.type", location: "ssl.truststore.location" };
 
-/// Returns how the listener is secured.
+/// Returns the listener's security configuration.
 pub(super) fn security(listen: &Listen, settings: &Settings) -> Result<Security, Mistake> {
     let protocol = protocol(&listen.name, settings)?;
     check_effects(&listen.name, protocol, settings)?;
@@ -36,7 +36,7 @@ pub(super) fn security(listen: &Listen, settings: &Settings) -> Result<Security,
         listener: listen.name.clone(),
         protocol,
         tls: if protocol.has_tls() {
-            // Mistakes are told now, with help.
+            // Load the stores once now, so that errors are reported with their hints.
             tls(settings)?;
             Some(Arc::new(KeyStores))
         } else {
@@ -48,7 +48,7 @@ pub(super) fn security(listen: &Listen, settings: &Settings) -> Result<Security,
     })
 }
 
-/// Refuses a public address that needs no authentication, or where others can read passwords.
+/// Rejects a public listener that requires no authentication, or that would send passwords in clear text.
 pub(super) fn check_reach(
     listen: &Listen,
     security: &Security,
@@ -59,14 +59,14 @@ pub(super) fn check_reach(
     let has_plain =
         security.sasl.as_ref().is_some_and(|sasl| sasl.mechanisms.contains(&Mechanism::Plain));
     let problem = if !security.protocol.has_sasl() && !shows_certificate {
-        "everyone who reaches it could read and change everything"
+        "anyone who can reach it could read and change everything"
     } else if has_plain && !security.protocol.has_tls() {
-        "others could read the passwords of PLAIN on their way"
+        "PLAIN passwords would be sent in clear text"
     } else {
         return Ok(());
     };
     let message = format!("{} is not a loopback address: {problem}", listen.address.host);
-    let help = "secure it with --listen SASL_SSL://HOST:PORT, or say --allow-everyone";
+    let help = "secure it with --listen SASL_SSL://HOST:PORT, or pass --allow-everyone";
     Err(Mistake::new(message, Some(help.into())))
 }
 
@@ -81,7 +81,7 @@ fn protocol(listener: &str, settings: &Settings) -> Result<SecurityProtocol, Mis
     })
 }
 
-/// Refuses settings of TLS and SASL on a listener that has neither.
+/// Rejects TLS or SASL settings that the listener's security protocol does not use.
 fn check_effects(
     listener: &str,
     protocol: SecurityProtocol,
@@ -116,7 +116,7 @@ impl TlsMaker for KeyStores {
     }
 }
 
-/// Returns a text that is not empty.
+/// Returns the value of a setting, unless it is empty.
 fn given<'s>(settings: &'s Settings, name: &str) -> Option<&'s str> {
     Some(settings.text(name)).filter(|text| !text.is_empty())
 }

@@ -1,4 +1,4 @@
-//! Kafka's broker settings, by `--set name=value` and from a file, with all mistakes reported at once.
+//! Validates broker settings from `--set` and `--properties`, and reports all errors at once.
 
 use retrial_config::{
     BrokerConfig, ConfigError, SMALLEST_SEGMENT, Settings, Side, Support, find, rows,
@@ -6,38 +6,38 @@ use retrial_config::{
 use retrial_scenario::nearest;
 use retrial_types::SortedSet;
 
-/// The replicas of internal topics. With fewer than three brokers, groups could never commit under Kafka's default of 3,
-/// and there could be no transactions. Kafka's own `server.properties` sets 1.
+/// The replication factors of internal topics. With fewer than three brokers, Kafka's default of 3 would make offset
+/// commits and transactions impossible. The `server.properties` that Kafka ships also sets 1.
 const INTERNAL_TOPIC_REPLICAS: [&str; 3] = [
     "offsets.topic.replication.factor",
     "transaction.state.log.replication.factor",
     "share.coordinator.state.topic.replication.factor",
 ];
 
-/// The memory of unfinished requests, where Kafka has no limit.
+/// The default of `queued.max.request.bytes`, which is unlimited in Kafka.
 const REQUEST_MEMORY: i64 = 512 << 20;
 
-/// Settings that have their own flags on the command line, with a hint at the flag.
+/// Settings that `--set` rejects, each with a hint at the flag or tool to use instead.
 const FLAGS: &[(&str, &str)] = &[
-    ("advertised.listeners", "--advertise says what clients are told"),
-    ("broker.id", "brokers are numbered from 1 on; --brokers says how many there are"),
-    ("listeners", "--listen says where the first broker listens"),
+    ("advertised.listeners", "use --advertise"),
+    ("broker.id", "brokers are numbered from 1; use --brokers to set their number"),
+    ("listeners", "use --listen"),
     ("follower.replication.throttled.rate", RUNNING),
     ("leader.replication.throttled.rate", RUNNING),
-    ("log.dir", "--data says where the data lies"),
-    ("log.dirs", "--data says where the data lies"),
-    ("metadata.log.dir", "--data says where the data lies"),
-    ("node.id", "brokers are numbered from 1 on; --brokers says how many there are"),
+    ("log.dir", "use --data"),
+    ("log.dirs", "use --data"),
+    ("metadata.log.dir", "use --data"),
+    ("node.id", "brokers are numbered from 1; use --brokers to set their number"),
     ("replica.alter.log.dirs.io.max.bytes.per.second", RUNNING),
 ];
-const RUNNING: &str = "kafka-configs sets it while brokers run";
+const RUNNING: &str = "it is a dynamic setting: use kafka-configs on the running cluster";
 
-/// The beginning of settings of one listener.
+/// The prefix of per-listener settings.
 const LISTENER: &str = "listener.name.";
-/// The users of PLAIN, with the mechanism before it.
+/// The setting that lists the users of SASL/PLAIN. It is prefixed with the mechanism.
 const JAAS: &str = "sasl.jaas.config";
 
-/// An invalid setting: its problem, and how to solve it.
+/// An invalid setting: the problem, and a hint on how to fix it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Mistake {
     pub message: String,
@@ -77,7 +77,7 @@ impl Given {
         given
     }
 
-    /// Adds the settings of a file, where the last one of a name counts. Those of the command line stay.
+    /// Adds the settings of a file, in which the last value of a name wins. The command line takes precedence.
     pub(crate) fn add_file(&mut self, pairs: Vec<(String, String)>) {
         let mut names: SortedSet<_> = self.pairs.iter().map(|(name, _)| name.clone()).collect();
         let new = pairs.into_iter().rev().filter(|(name, _)| names.insert(name.clone()));
@@ -87,7 +87,7 @@ impl Given {
     }
 }
 
-/// Returns the configuration for that number of brokers, whose listener has that name.
+/// Returns the configuration for this listener name and number of brokers.
 pub(super) fn broker_config(
     given: Given,
     listener: &str,
@@ -95,7 +95,7 @@ pub(super) fn broker_config(
 ) -> Result<BrokerConfig, Vec<Mistake>> {
     let mut settings = Settings::new(Side::Broker);
     let Given { pairs, mut mistakes } = given;
-    // Settings of the listener come last, because they win.
+    // Per-listener settings are applied last, because they take precedence.
     let (own, general): (Vec<_>, Vec<_>) =
         pairs.iter().partition(|(name, _)| name.starts_with(LISTENER));
     for (name, value) in general {
@@ -116,16 +116,16 @@ pub(super) fn broker_config(
         let replicas = settings.int(name);
         if replicas > i64::from(brokers) {
             let message = format!("`{name}` cannot be {replicas} with --brokers {brokers}");
-            let help = format!("start more brokers, or set it to {brokers} at most");
+            let help = format!("start more brokers, or set it to at most {brokers}");
             mistakes.push(Mistake::new(message, Some(help)));
         }
     }
     let segment = settings.int("log.segment.bytes");
     if segment < SMALLEST_SEGMENT {
         let message = format!(
-            "`log.segment.bytes` cannot be {segment}: Kafka 4 wants {SMALLEST_SEGMENT} at least"
+            "`log.segment.bytes` cannot be {segment}: Kafka 4 requires at least {SMALLEST_SEGMENT}"
         );
-        let help = "for smaller segments make topics with internal.segment.bytes";
+        let help = "for smaller segments, create topics with internal.segment.bytes";
         mistakes.push(Mistake::new(message, Some(help.into())));
     }
     let config = BrokerConfig::from_settings(&settings);
@@ -134,7 +134,7 @@ pub(super) fn broker_config(
     config.ok().filter(|_| mistakes.is_empty()).ok_or(mistakes)
 }
 
-/// Returns the settings that are not given, and whose default here is not Kafka's.
+/// Returns the defaults that differ from Kafka's, for the settings that the user has not set.
 fn own_defaults(settings: &Settings, brokers: u16) -> Vec<(&'static str, i64)> {
     let replicas = INTERNAL_TOPIC_REPLICAS.into_iter().map(|name| (name, 1));
     let replicas = replicas.filter(|(name, _)| settings.int(name) > i64::from(brokers));
@@ -143,7 +143,7 @@ fn own_defaults(settings: &Settings, brokers: u16) -> Vec<(&'static str, i64)> {
     defaults.filter(|(name, _)| !settings.is_set(name)).collect()
 }
 
-/// Returns the setting that `listener.name.LISTENER.` precedes; `None` if it has no effect here.
+/// Strips the prefix `listener.name.LISTENER.`. Returns `None` for a setting that is accepted but ignored.
 fn of_listener<'a>(name: &'a str, listener: &str) -> Result<Option<&'a str>, Mistake> {
     let prefix = format!("{LISTENER}{}.", listener.to_lowercase());
     let Some(setting) = name.strip_prefix(&prefix) else {
@@ -153,7 +153,7 @@ fn of_listener<'a>(name: &'a str, listener: &str) -> Result<Option<&'a str>, Mis
     };
     match setting.strip_suffix(JAAS) {
         Some("plain.") => Ok(Some(JAAS)),
-        // The credentials are in the metadata. The options are for brokers that connect to others.
+        // SCRAM credentials are in the metadata log. Kafka uses these options only for inter-broker connections.
         Some("scram-sha-256." | "scram-sha-512.") => Ok(None),
         _ => Ok(Some(setting)),
     }
@@ -161,11 +161,11 @@ fn of_listener<'a>(name: &'a str, listener: &str) -> Result<Option<&'a str>, Mis
 
 fn take(settings: &mut Settings, name: &str, value: &str) -> Result<(), Mistake> {
     if let Some((_, flag)) = FLAGS.iter().find(|(known, _)| *known == name) {
-        return Err(Mistake::new(format!("`{name}` is not set like this"), Some((*flag).into())));
+        return Err(Mistake::new(format!("`{name}` cannot be set here"), Some((*flag).into())));
     }
     if find(Side::Broker, name).is_some_and(|row| row.support == Support::NotModelled) {
-        let message = format!("`{name}` is known to Kafka and has no effect here");
-        return Err(Mistake::new(message, Some("leave it out".into())));
+        let message = format!("`{name}` is a Kafka setting that has no effect here");
+        return Err(Mistake::new(message, Some("remove it".into())));
     }
     settings.set(name, value).map_err(|error| {
         let help = match &error {
@@ -176,7 +176,7 @@ fn take(settings: &mut Settings, name: &str, value: &str) -> Result<(), Mistake>
     })
 }
 
-/// Returns a hint for a name that is no broker setting.
+/// Returns a hint for a name that is not a broker setting.
 fn unknown(name: &str) -> Option<String> {
     let near = nearest(name, rows(Side::Broker).iter().map(|row| row.name))
         .map(|near| format!("did you mean `{near}`?"));
@@ -238,9 +238,9 @@ mod tests {
         `num.partitions` cannot be `many`: expected a whole number / -
         `offsets.topic.num.partitions` cannot be `0`: expected a number from 1 to 2147483647 / -
         Kafka has no broker setting `flush.messages` / `flush.messages` is a topic setting
-        `ssl.provider` is known to Kafka and has no effect here / leave it out
-        `listeners` is not set like this / --listen says where the first broker listens
-        `num.io.threads` is known to Kafka and has no effect here / leave it out
+        `ssl.provider` is a Kafka setting that has no effect here / leave it out
+        `listeners` cannot be set here / use --listen
+        `num.io.threads` is a Kafka setting that has no effect here / leave it out
         `listener.name.other.ssl.client.auth`: the only listener is SASL_SSL / --listen names it, as in SASL_SSL://127.0.0.1:9092
         `ssl.client.auth` cannot be `maybe`: expected one of required, requested, none / -
         `default.replication.factor` cannot be 3 with --brokers 1 / start more brokers, or set it to 1 at most

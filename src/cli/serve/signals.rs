@@ -1,4 +1,4 @@
-//! The signals that `serve` obeys.
+//! The signals that `serve` handles.
 
 use std::io;
 
@@ -27,9 +27,10 @@ impl Stops {
     }
 }
 
-/// SIGUSR1 and SIGUSR2, which cut off a node in a process of its own, and connect it again.
+/// SIGUSR1 partitions a node that runs in its own process from the other nodes, and SIGUSR2 heals the network
+/// partition.
 ///
-/// They would end the process before it listens to them, so that is the first thing it does.
+/// Their default action terminates the process, so the handlers are installed first.
 pub(super) struct Cuts {
     cut: Signal,
     join: Signal,
@@ -42,7 +43,7 @@ impl Cuts {
         Ok(Cuts { cut, join })
     }
 
-    /// Obeys the next signal, and returns what the user is told.
+    /// Handles the next signal, and returns the message for the user.
     pub(crate) async fn obey(&mut self, link: &NodeSockets) -> &'static str {
         let is_connected = tokio::select! {
             biased;
@@ -51,8 +52,8 @@ impl Cuts {
         };
         link.set_connected(is_connected);
         match is_connected {
-            true => "connected to the other nodes again\n",
-            false => "cut off from the other nodes, until SIGUSR2\n",
+            true => "reconnected to the other nodes\n",
+            false => "partitioned from the other nodes until SIGUSR2\n",
         }
     }
 }

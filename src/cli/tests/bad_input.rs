@@ -1,14 +1,14 @@
-//! Tests of wrong input. Each mistake is reported with its place and the allowed values; the exit code is 2, and
+//! Tests of invalid input. Each error is reported with its location and the allowed values, the exit code is 2, and
 //! nothing runs.
 
-#![allow(clippy::disallowed_methods, reason = "files of the tests' own")]
+#![allow(clippy::disallowed_methods, reason = "temporary files of the tests")]
 
 use std::path::Path;
 
 use super::super::{Exit, scenarios};
 use super::commands::{SMALL, assert_has, output_of, retrial, small};
 
-/// Checks that the command is refused, prints no result, and reports all of `parts`.
+/// Checks that the command is rejected, prints no result, and reports all of `parts`.
 fn refused(args: &[&str], parts: &[&str]) {
     let (exit, out, err) = retrial(args);
     assert_eq!((exit, out.as_str()), (Exit::BadInput, ""), "{args:?}\n{err}");
@@ -41,7 +41,7 @@ fn the_error_of_a_wrong_number_shows_its_range() {
         ("--seeds", "5..=1", "the range is empty"),
         ("--seeds", "-3", "`-3` is not a seed: expected A..=B, like 1..=200"),
         ("--seeds", "0..=18446744073709551615", "at most 10000000 are allowed"),
-        ("--jobs", "0", "expected a whole number from 1 on"),
+        ("--jobs", "0", "expected a positive whole number"),
     ] {
         refused(&["run", &file, flag, value], &[part]);
     }
@@ -57,7 +57,7 @@ fn the_error_of_an_unknown_name_lists_the_known_ones() {
     set("producers.nobody.records=1", &["[producers.nobody]", "there are: shop"]);
     set("groups.billing.members=1", &["the scenario has no groups"]);
     set("nonsense", &["expected a dotted key", "--set producers.shop.config.acks=all"]);
-    refused(&["explain", "qqqqqqqq"], &["nothing is named `qqqqqqqq`", "there are settings"]);
+    refused(&["explain", "qqqqqqqq"], &["nothing is named `qqqqqqqq`", "lists all names"]);
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn the_error_of_a_damaged_trace_names_the_line() {
     damaged(&binary, &["line 2: no trace: the file is not UTF-8"]);
 }
 
-/// People can edit a trace's header, so a trace is checked like a scenario file.
+/// Users can edit the header of a trace, so its plan is validated like a scenario file.
 #[test]
 fn a_trace_whose_plan_no_scenario_could_have_is_refused() {
     let (dir, file) = small();

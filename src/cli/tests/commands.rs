@@ -48,11 +48,11 @@ fn help_is_a_result() {
     assert_snapshot!(out);
 }
 
-fn text_of(file: &Path) -> String {
+pub(super) fn text_of(file: &Path) -> String {
     String::from_utf8(scenarios::read(file, u64::MAX).unwrap()).unwrap()
 }
 
-fn scenario(name: &str) -> String {
+pub(super) fn scenario(name: &str) -> String {
     format!("{}/../../scenarios/lessons/{name}.scenario.toml", env!("CARGO_MANIFEST_DIR"))
 }
 
@@ -98,7 +98,7 @@ of   = "orders-0"
 is   = "20"
 "#;
 
-/// Writes [`SMALL`] to a directory of its own, which exists as long as the first value.
+/// Writes [`SMALL`] to a temporary directory, which is removed when the first value is dropped.
 pub(super) fn small() -> (tempfile::TempDir, String) {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("small.scenario.toml");
@@ -245,7 +245,7 @@ fn two_runs_are_lined_up_from_where_they_part() {
     assert_eq!(out, "The same events in the same order.\n");
     let (exit, _, err) = retrial(&["diff", &lesson]);
     assert_eq!(exit, Exit::BadInput);
-    assert!(err.contains("what is different"), "{err}");
+    assert!(err.contains("needs a change"), "{err}");
 }
 
 #[test]
@@ -394,6 +394,6 @@ mod asking {
     #[test]
     fn the_answer_is_compared_with_the_outcome() {
         assert!(compare(&predict(), 1).contains("You said offset 0. It was offset 5."));
-        assert!(compare(&predict(), 2).contains("You said offset 5, and so it was."));
+        assert!(compare(&predict(), 2).contains("You said offset 5, which is correct."));
     }
 }

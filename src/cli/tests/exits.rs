@@ -90,3 +90,12 @@ fn of_several_endings_the_worst_wins_whatever_the_order() {
         }
     }
 }
+
+#[test]
+fn the_documented_codes_are_those_of_the_enum() {
+    use Exit::*;
+    let all =
+        [AsExpected, NotAsExpected, BadInput, NotDeterministic, NoProgress, Crashed, Interrupted];
+    let documented: Vec<u8> = crate::EXIT_CODES.iter().map(|(code, _)| *code).collect();
+    assert_eq!(documented, all.map(Exit::code));
+}

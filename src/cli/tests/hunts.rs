@@ -1,4 +1,4 @@
-//! `hunt`, `shrink` and `futures`, from their command lines to their files.
+//! `hunt`, `shrink` and `forks`, from their command lines to their files.
 
 use super::super::{Exit, scenarios};
 use super::commands::{assert_has, output_of, retrial};
@@ -9,13 +9,10 @@ fn a_hunt_ends_at_its_first_find_with_a_file_that_shows_it() {
     let folder = folder.path().to_str().unwrap();
     let (exit, out, err) = retrial(&["hunt", "acks1-failover", "--out", folder]);
     assert_eq!(exit, Exit::NotAsExpected, "{out}{err}");
-    assert_has(&out, &["finds 1", "acked-records-survive violated", "build: retrial 0."]);
+    assert_has(&out, &["findings 1", "acked-records-survive violated", "build: retrial 0."]);
     let file = out.lines().last().unwrap().trim().strip_prefix("retrial run ").unwrap();
     assert_eq!(retrial(&["run", file]).0, Exit::NotAsExpected);
-    assert_has(
-        &output_of(&["futures", file, "--count", "2"]),
-        &["futures with this anomaly, of 2"],
-    );
+    assert_has(&output_of(&["forks", file, "--count", "2"]), &["forks with this anomaly, of 2"]);
     assert_has(&output_of(&["shrink", file]), &["acked-records-survive", "-shrunk.scenario.toml"]);
 }
 
@@ -26,10 +23,10 @@ fn shards_go_on_from_their_journals_and_merge() {
     let shard = |shard, seeds| {
         retrial(&["hunt", "producers", "--shard", shard, "--seeds", seeds, "--out", folder])
     };
-    assert_has(&shard("0/2", "0..4").1, &["seeds 2,", "finds 0"]);
-    assert_has(&shard("0/2", "0..6").2, &["Going on after 2 seeds"]);
+    assert_has(&shard("0/2", "0..4").1, &["seeds 2,", "findings 0"]);
+    assert_has(&shard("0/2", "0..6").2, &["Resuming after 2 seeds"]);
     assert_has(&shard("0/2", "0..2").2, &["has more seeds than --seeds"]);
-    assert_has(&shard("0/2", "2..6").2, &["is of another hunt", "choose another folder"]);
+    assert_has(&shard("0/2", "2..6").2, &["belongs to another hunt", "choose another directory"]);
     assert_eq!(shard("1/2", "0..6").0, Exit::AsExpected);
 
     let [first, second] = [0, 1].map(|index| format!("{folder}/hunt-{index}-of-2.json"));
@@ -37,7 +34,7 @@ fn shards_go_on_from_their_journals_and_merge() {
     assert_eq!(merged, output_of(&["hunt", "producers", "--seeds", "0..6"]));
     for files in [[&first, &first], [&second, &second]] {
         let (_, _, err) = retrial(&["hunt", "--merge", files[0], files[1]]);
-        assert_has(&err, &["each shard of the hunt is needed once"]);
+        assert_has(&err, &["each shard of the hunt is needed exactly once"]);
     }
 }
 
@@ -60,7 +57,7 @@ fn a_hunt_fails_a_file_as_a_run_does_and_notices_its_changes() {
     assert_eq!(exit, Exit::NotAsExpected, "{out}{err}");
     assert_has(&out, &["not as expected", "acked"]);
     scenarios::write(&file, &plan.replace("11", "10")).unwrap();
-    assert_has(&retrial(&args).2, &["is of another hunt"]);
+    assert_has(&retrial(&args).2, &["belongs to another hunt"]);
 }
 
 #[test]
@@ -96,7 +93,7 @@ fn a_comparison_of_a_campaign_needs_seeds_and_tells_what_it_leaves_out() {
     assert_has(&retrial(&["compare", "producers", "--kafka", "4.4.0"]).2, &["needs --seeds"]);
     let (_, _, err) =
         retrial(&["compare", "hw-truncation-loss", "--seeds", "0..3", "--kafka", "4.4.0"]);
-    assert_has(&err, &["left out, trials: 3. Apache Kafka cannot switch"]);
+    assert_has(&err, &["skipped trials: 3. Apache Kafka cannot switch"]);
 }
 
 #[test]

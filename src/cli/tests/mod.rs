@@ -6,3 +6,5 @@ mod commands;
 mod exits;
 mod hunts;
 mod renamed;
+mod junit;
+mod manual;

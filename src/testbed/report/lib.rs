@@ -16,13 +16,11 @@
 //! | `moment` | one moment of it in the terminal |
 //! | `parting` | two runs side by side, from where they part |
 //! | `comparison` | where a trial on Apache Kafka disagrees with one on this project's brokers |
-//! | `client_scripts` | a scenario as programs for a real client |
 //! | `trace` | all events, to be read and to be replayed |
 //!
 //! It sees the history and its model, the plan and the verdicts, and nothing of the machinery behind them.
 
 mod advice;
-mod client_scripts;
 mod comparison;
 mod finding;
 mod json;
@@ -46,7 +44,6 @@ mod trace;
 mod verdicts;
 mod words;
 
-pub use client_scripts::client_scripts;
 pub use comparison::{Disagreement, Scope, disagreements};
 pub use finding::finding;
 pub use json::{finished_line, lines_schema, printed_lines, run_lines};
@@ -64,7 +61,7 @@ pub use sentence::sentence;
 pub(crate) use story::story;
 pub use story::{Line, story_lines};
 pub use survey::Report;
-pub use sweep::{sweep_holds, sweep_line, sweep_summary};
+pub use sweep::{failure_details, failure_message, sweep_holds, sweep_line, sweep_summary};
 pub use tally::{Failure, Tally};
 pub use trace::{read_trace, write_trace};
 pub use verdicts::{as_expected, expectations, variant_line};

@@ -1,5 +1,7 @@
 //! Writes the command line that repeats a trial.
 
+use std::ops::RangeInclusive;
+
 use serde::{Deserialize, Serialize};
 
 /// The scenario's file, and the changes that the command line made to it.
@@ -19,20 +21,29 @@ pub const RELEASE: &str = "run.apache-kafka=";
 impl Origin {
     /// Returns `retrial run FILE --seed 17 --variant acks-all --set producers.shop.config.acks=all`.
     pub fn reproduce(&self, variant: Option<&str>, seed: u64) -> String {
-        let variant = match variant {
-            None if self.variants == 0 => String::new(),
-            variant => format!(" --variant {}", quoted(variant.unwrap_or(BASE))),
-        };
-        self.line(seed, &variant)
+        self.line(&format!("--seed {seed}{}", self.variant_flag(variant)))
+    }
+
+    /// Returns the command for a range of seeds: `retrial run FILE --seeds 1..=200 --variant acks-all`.
+    pub fn reproduce_range(&self, variant: Option<&str>, seeds: &RangeInclusive<u64>) -> String {
+        let variant = self.variant_flag(variant);
+        self.line(&format!("--seeds {}..={}{variant}", seeds.start(), seeds.end()))
     }
 
     /// Returns the same command for the base and all its variants.
     pub fn reproduce_all(&self, seed: u64) -> String {
-        self.line(seed, "")
+        self.line(&format!("--seed {seed}"))
     }
 
-    fn line(&self, seed: u64, variant: &str) -> String {
-        let mut line = format!("retrial run {} --seed {seed}{variant}", quoted(&self.file));
+    fn variant_flag(&self, variant: Option<&str>) -> String {
+        match variant {
+            None if self.variants == 0 => String::new(),
+            variant => format!(" --variant {}", quoted(variant.unwrap_or(BASE))),
+        }
+    }
+
+    fn line(&self, flags: &str) -> String {
+        let mut line = format!("retrial run {} {flags}", quoted(&self.file));
         for set in &self.overrides {
             let option = match set.strip_prefix(RELEASE) {
                 Some(release) => format!(" --kafka {}", quoted(release)),

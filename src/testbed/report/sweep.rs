@@ -109,6 +109,23 @@ pub fn sweep_summary<'a>(
     look.finish(out)
 }
 
+/// Returns the most severe reason why a tally failed, on one line; empty if it passed.
+pub fn failure_message(tally: &Tally) -> String {
+    let reasons = tally.reasons();
+    let reason = reasons.first().map(|(_, seen)| format!("{}: {}", seen.reason, seen.list()));
+    let differs =
+        tally.difference.as_ref().map(|it| format!("not deterministic: seed {}", it.seed));
+    let rate = tally.rates().into_iter().find(|(_, _, enough)| !enough).map(|(rate, ..)| rate);
+    reason.or(differs).or(rate).unwrap_or_default()
+}
+
+/// Returns the part of [`sweep_summary`] about one failed tally: its reasons, and the commands that reproduce them.
+pub fn failure_details(tally: &Tally, origin: &Origin, look: &Look) -> String {
+    let mut out = String::new();
+    failed_tally(tally, origin, look, &mut out);
+    look.finish(out)
+}
+
 fn title(tally: &Tally) -> String {
     match &tally.variant {
         Some(variant) => format!("{}  {variant}", tally.name),

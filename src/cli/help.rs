@@ -1,0 +1,162 @@
+//! The sections of `--help` that follow the options: examples, exit codes and environment variables.
+//!
+//! A section is an unindented heading that ends in a colon, followed by indented lines; `manual` relies on that layout.
+//! `tests/command_line.rs` runs the examples, so their paths are relative to a checkout.
+
+/// The exit codes of every command except `serve`, with their meanings. See [`Exit`](crate::Exit).
+pub const EXIT_CODES: &[(u8, &str)] = &[
+    (0, "every expectation was met"),
+    (1, "an expectation was not met, a step never fired, or a hunt found a violation"),
+    (2, "invalid usage, an invalid file, or a program that is set up wrongly; nothing was tested"),
+    (3, "nondeterminism: the same seed produced two different traces"),
+    (4, "no progress: a trial reached its virtual time limit"),
+    (101, "a bug: simulated code panicked, or an invariant of the cluster was violated"),
+    (130, "interrupted"),
+];
+
+/// The exit codes of `serve`, with their meanings.
+pub const SERVE_EXIT_CODES: &[(u8, &str)] = &[
+    (0, "shut down gracefully after a signal; all data is on disk"),
+    (1, "a broker stopped because its storage failed"),
+    (2, "not started: invalid usage or settings, or an unusable address or directory"),
+    (101, "a broker task panicked"),
+    (130, "terminated by a second signal; the next start recovers the logs"),
+];
+
+/// The environment variables that every command reads, with their meanings.
+pub const ENVIRONMENT: &[(&str, &str)] = &[
+    ("RETRIAL_LOG", "log to standard error: a level (info), or CRATE=LEVEL (retrial_broker=debug)"),
+    ("NO_COLOR", "disable colours"),
+];
+
+/// A description and a command line.
+type Example = (&'static str, &'static str);
+
+/// Returns the sections of a command. `retrial` stands for the top level.
+pub(super) fn sections(command: &str) -> String {
+    let mut text = "Examples:\n".to_owned();
+    for (what, line) in examples(command) {
+        text.push_str(&format!("  # {what}\n  {line}\n"));
+    }
+    match command {
+        "retrial" | "run" | "hunt" => {
+            text.push_str(&exit_codes(EXIT_CODES));
+            text.push_str("  If several apply, the order of precedence is 130, 101, 2, 3, 4, 1.\n");
+        }
+        "serve" => text.push_str(&(SERVE_NOTES.to_owned() + &exit_codes(SERVE_EXIT_CODES))),
+        _ => return text.trim_end().to_owned(),
+    }
+    text.push_str("\nEnvironment:");
+    for (name, meaning) in ENVIRONMENT {
+        text.push_str(&format!("\n  {name:11}  {meaning}"));
+    }
+    text
+}
+
+fn exit_codes(codes: &[(u8, &str)]) -> String {
+    let rows: String =
+        codes.iter().map(|(code, meaning)| format!("  {code:3}  {meaning}\n")).collect();
+    format!("\nExit status:\n{rows}")
+}
+
+const SERVE_NOTES: &str = "
+Differences from Kafka:
+  With fewer than three brokers, offsets.topic.replication.factor,
+  transaction.state.log.replication.factor and share.coordinator.state.topic.replication.factor
+  default to 1, as in the server.properties that Kafka ships.
+  queued.max.request.bytes defaults to 512 MiB instead of no limit.
+  All brokers together accept at most half as many connections as the process may open files
+  (ulimit -n). The rest is reserved for logs and for connections between brokers.
+
+Signals:
+  SIGINT (Ctrl-C) and SIGTERM start a graceful shutdown. A second signal exits immediately.
+";
+
+#[rustfmt::skip]
+fn examples(command: &str) -> &'static [Example] {
+    match command {
+        "retrial" => &[
+            ("Crash a leader that acknowledged with acks=1, and see which records are lost",
+             "retrial run scenarios/lessons/20-acks-1-leader-loss.scenario.toml"),
+            ("Look up a setting, a guarantee or a cause",
+             "retrial explain acks"),
+        ],
+        "run" => &[
+            ("Show the timeline and the verdicts of one scenario",
+             "retrial run scenarios/lessons/14-auto-commit.scenario.toml"),
+            ("Run ten seeds, and write a report for a CI system",
+             "retrial run scenarios/lessons/05-segments.scenario.toml --seeds 1..=10 --junit junit.xml"),
+            ("Show the brokers' log",
+             "RETRIAL_LOG=retrial_broker=debug retrial run scenarios/lessons/05-segments.scenario.toml"),
+        ],
+        "hunt" => &[
+            ("List the campaigns and the historical bugs",
+             "retrial hunt --list"),
+            ("Run three seeds of a campaign, and list the coverage points that they hit",
+             "retrial hunt producers --seeds 0..3 --keep-going --coverage"),
+        ],
+        "shrink" => &[
+            ("Reduce a scenario to what its violation needs",
+             "retrial shrink scenarios/lessons/14-auto-commit.scenario.toml --out small.scenario.toml"),
+        ],
+        "forks" => &[
+            ("Run two forks from each point in time",
+             "retrial forks scenarios/lessons/14-auto-commit.scenario.toml --count 2"),
+        ],
+        "replay" => &[
+            ("Record a trace",
+             "retrial run scenarios/lessons/14-auto-commit.scenario.toml --variant base --trace run.trace"),
+            ("Replay it, and show the cluster after four seconds of virtual time",
+             "retrial replay run.trace --until 4s"),
+        ],
+        "diff" => &[
+            ("Compare the scenario's own seed with seed 2",
+             "retrial diff scenarios/lessons/14-auto-commit.scenario.toml --seed 2"),
+        ],
+        "compare" => &[
+            ("Check a lesson against Apache Kafka 4.4.0 (needs Java and Maven)",
+             "retrial compare scenarios/lessons/14-auto-commit.scenario.toml --kafka 4.4.0"),
+        ],
+        "play" => &[
+            ("Edit a lesson at the address that is printed",
+             "retrial play scenarios/lessons/14-auto-commit.scenario.toml"),
+        ],
+        "book" => &[
+            ("Write the lessons and the games; then open site/index.html",
+             "retrial book site"),
+        ],
+        "list" => &[
+            ("List the lessons",
+             "retrial list scenarios/lessons"),
+        ],
+        "explain" => &[
+            ("Explain a guarantee",
+             "retrial explain processed-at-least-once"),
+            ("List every name",
+             "retrial explain"),
+        ],
+        "schema" => &[
+            ("Save the schema for an editor",
+             "retrial schema > scenario.schema.json"),
+        ],
+        "lint" => &[
+            ("Check every scenario file in a directory",
+             "retrial lint scenarios/lessons"),
+        ],
+        "serve" => &[
+            ("One broker on 127.0.0.1:9092, with a temporary data directory",
+             "retrial serve"),
+            ("Prepare three brokers that can be killed one by one, and print their commands",
+             "retrial serve --data cluster --brokers 3 --separate-processes"),
+        ],
+        "completions" => &[
+            ("Write the script for bash; load it with `source retrial.bash`",
+             "retrial completions bash > retrial.bash"),
+        ],
+        "man" => &[
+            ("Write a page for each command; read one with `man -l man1/retrial-run.1`",
+             "retrial man --out man1"),
+        ],
+        other => unreachable!("`{other}` has no examples"),
+    }
+}

@@ -1,0 +1,208 @@
+//! `run --junit`: results as JUnit XML, the format that CI systems display.
+//!
+//! Each scenario file is a `<testsuite>`, and each of its variants is one `<testcase>` for all seeds. Seeds are not
+//! test cases: an expectation may be a rate over all of them, and test names should not change with the seed range.
+//! A test case fails exactly if it makes the exit code non-zero.
+
+use std::{ops::RangeInclusive, path::Path, time::Duration};
+
+use anyhow::Context;
+use retrial_report::{
+    BASE, Look, Origin, Report, Tally, as_expected, failure_details, failure_message, sweep_line,
+    trial_page,
+};
+use retrial_scenario::Problems;
+use xml::writer::{EmitterConfig, EventWriter, XmlEvent};
+
+use super::{exit::Exit, scenarios};
+
+/// The full report of the smallest failing seed of one variant, with that seed.
+#[derive(Default)]
+pub(super) struct FirstFailure(Option<(u64, String)>);
+
+impl FirstFailure {
+    /// Keeps the report if its trial failed with the smallest seed so far.
+    pub(super) fn add(&mut self, report: &Report, look: &Look) {
+        let seed = report.trial.seed;
+        if !as_expected(&report.trial) && self.0.as_ref().is_none_or(|(first, _)| seed < *first) {
+            self.0 = Some((seed, trial_page(report, 0, None, look)));
+        }
+    }
+}
+
+/// The result of one variant over its seeds.
+pub(super) struct CaseResult<'a> {
+    pub origin: &'a Origin,
+    pub seeds: &'a RangeInclusive<u64>,
+    pub tally: &'a Tally,
+    pub first_failure: &'a FirstFailure,
+    /// The exit code that this variant alone would cause.
+    pub exit: Exit,
+}
+
+/// A JUnit report under construction.
+pub(super) struct Junit {
+    cases: Vec<TestCase>,
+    look: Look,
+}
+
+struct TestCase {
+    suite: String,
+    classname: String,
+    name: String,
+    time: Duration,
+    /// The child element; a test case that passed may have none.
+    child: Option<Child>,
+}
+
+struct Child {
+    /// `failure`, `error`, `skipped` or `system-out`.
+    tag: &'static str,
+    attributes: Vec<(&'static str, String)>,
+    text: String,
+}
+
+impl Junit {
+    pub(super) fn new(look: Look) -> Self {
+        Junit { cases: Vec::new(), look }
+    }
+
+    /// Adds a test case. The variants of one file must be added consecutively.
+    pub(super) fn add(&mut self, result: &CaseResult) {
+        let CaseResult { origin, tally, .. } = result;
+        self.cases.push(TestCase {
+            suite: origin.file.clone(),
+            classname: tally.name.clone(),
+            name: tally.variant.as_deref().unwrap_or(BASE).to_owned(),
+            time: tally.wall,
+            child: self.child(result),
+        });
+    }
+
+    /// Adds one error for all scenario files that failed to load.
+    pub(super) fn add_problems(&mut self, problems: &[Problems]) {
+        let texts: Vec<String> = problems.iter().map(ToString::to_string).collect();
+        let attributes = vec![
+            ("type", "invalid-scenario".to_owned()),
+            ("message", "invalid scenario files; nothing was run".to_owned()),
+        ];
+        self.cases.push(TestCase {
+            suite: "scenario files".to_owned(),
+            classname: "scenario files".to_owned(),
+            name: "load".to_owned(),
+            time: Duration::ZERO,
+            child: Some(Child { tag: "error", attributes, text: texts.join("\n") }),
+        });
+    }
+
+    fn child(&self, result: &CaseResult) -> Option<Child> {
+        let (tag, kind) = match result.exit {
+            Exit::AsExpected => {
+                // Unknown verdicts, and violations without an expectation, fail nothing but should be visible.
+                let lines = sweep_line(result.tally, &self.look);
+                let (_, notes) = lines.split_once('\n').filter(|(_, notes)| !notes.is_empty())?;
+                return Some(Child {
+                    tag: "system-out",
+                    attributes: Vec::new(),
+                    text: notes.to_owned(),
+                });
+            }
+            Exit::Interrupted => {
+                let attributes =
+                    vec![("message", "interrupted before all seeds had run".to_owned())];
+                return Some(Child { tag: "skipped", attributes, text: String::new() });
+            }
+            Exit::NotAsExpected => ("failure", "expectation-not-met"),
+            Exit::NoProgress => ("failure", "no-progress"),
+            Exit::NotDeterministic => ("failure", "not-deterministic"),
+            Exit::BadInput => ("error", "setup-failed"),
+            Exit::Crashed => ("error", "bug"),
+        };
+        let attributes =
+            vec![("type", kind.to_owned()), ("message", failure_message(result.tally))];
+        Some(Child { tag, attributes, text: self.details(result) })
+    }
+
+    /// Returns the failures by cause, the commands that reproduce them, and the evidence of one seed.
+    fn details(&self, result: &CaseResult) -> String {
+        let CaseResult { origin, seeds, tally, first_failure, .. } = result;
+        let mut text = failure_details(tally, origin, &self.look);
+        // An unmet rate has no failing seed: only the whole range reproduces it.
+        if seeds.start() != seeds.end() || first_failure.0.is_none() {
+            let line = origin.reproduce_range(tally.variant.as_deref(), seeds);
+            text.push_str(&format!("  all seeds  {line}\n"));
+        }
+        if let Some((seed, page)) = &first_failure.0 {
+            text.push_str(&format!("\nReport of seed {seed}:\n\n{page}"));
+        }
+        text
+    }
+
+    /// Writes the XML file. `wall` is the duration of the whole run.
+    pub(super) fn write(&self, file: &Path, wall: Duration) -> anyhow::Result<()> {
+        let mut xml = EmitterConfig::new().perform_indent(true).create_writer(Vec::new());
+        open(&mut xml, "testsuites", &totals("retrial", &self.cases, wall))?;
+        for suite in self.cases.chunk_by(|one, next| one.suite == next.suite) {
+            let time = suite.iter().map(|case| case.time).sum();
+            open(&mut xml, "testsuite", &totals(&suite[0].suite, suite, time))?;
+            suite.iter().try_for_each(|case| case.write(&mut xml))?;
+            xml.write(XmlEvent::end_element())?;
+        }
+        xml.write(XmlEvent::end_element())?;
+        let text = String::from_utf8(xml.into_inner())? + "\n";
+        scenarios::write(file, &text).context("failed to write the JUnit report")
+    }
+}
+
+type Writer = EventWriter<Vec<u8>>;
+
+impl TestCase {
+    fn write(&self, xml: &mut Writer) -> xml::writer::Result<()> {
+        let attributes = [
+            ("classname", self.classname.clone()),
+            ("name", self.name.clone()),
+            ("time", seconds(self.time)),
+        ];
+        open(xml, "testcase", &attributes)?;
+        if let Some(Child { tag, attributes, text }) = &self.child {
+            open(xml, tag, attributes)?;
+            xml.write(XmlEvent::characters(&printable(text)))?;
+            xml.write(XmlEvent::end_element())?;
+        }
+        xml.write(XmlEvent::end_element())
+    }
+}
+
+/// Returns the attributes of a `<testsuite>` or of `<testsuites>`.
+fn totals(name: &str, cases: &[TestCase], time: Duration) -> [(&'static str, String); 6] {
+    let children = cases.iter().filter_map(|case| case.child.as_ref());
+    let count = |tag| children.clone().filter(|child| child.tag == tag).count().to_string();
+    [
+        ("name", name.to_owned()),
+        ("tests", cases.len().to_string()),
+        ("failures", count("failure")),
+        ("errors", count("error")),
+        ("skipped", count("skipped")),
+        ("time", seconds(time)),
+    ]
+}
+
+fn open(xml: &mut Writer, tag: &str, attributes: &[(&str, String)]) -> xml::writer::Result<()> {
+    let values: Vec<String> = attributes.iter().map(|(_, value)| printable(value)).collect();
+    let mut element = XmlEvent::start_element(tag);
+    for ((name, _), value) in attributes.iter().zip(&values) {
+        element = element.attr(*name, value);
+    }
+    xml.write(element)
+}
+
+fn seconds(time: Duration) -> String {
+    format!("{:.3}", time.as_secs_f64())
+}
+
+/// Removes colour escapes, and the characters that XML 1.0 forbids even when escaped. Reports quote the output of real
+/// programs, which may contain anything.
+fn printable(text: &str) -> String {
+    let is_allowed = |c: &char| matches!(c, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..);
+    anstream::adapter::strip_str(text).flat_map(str::chars).filter(is_allowed).collect()
+}

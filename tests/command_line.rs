@@ -1,0 +1,122 @@
+//! Tests of the `retrial` binary as a shell sees it: the examples of `--help`, `--version`, logging, completions and
+//! JUnit reports.
+
+use std::path::Path;
+use std::process::{Command, Output};
+use std::{env, os::unix::fs::symlink};
+
+use tempfile::TempDir;
+
+const CHECKOUT: &str = env!("CARGO_MANIFEST_DIR");
+
+/// An empty working directory with a link to the checkout's scenarios, and `retrial` on the `PATH`.
+struct Shell(TempDir);
+
+impl Shell {
+    fn new() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        symlink(Path::new(CHECKOUT).join("scenarios"), dir.path().join("scenarios")).unwrap();
+        Shell(dir)
+    }
+
+    fn try_run(&self, line: &str) -> Output {
+        let bin = Path::new(env!("CARGO_BIN_EXE_retrial")).parent().unwrap();
+        let path = format!("{}:{}", bin.display(), env::var("PATH").unwrap());
+        let mut shell = Command::new("sh");
+        shell.args(["-c", line]).current_dir(self.0.path()).env("PATH", path).env("NO_COLOR", "1");
+        shell.env_remove("RETRIAL_LOG").output().unwrap()
+    }
+
+    /// Runs a line that must succeed, and returns its standard output and standard error.
+    #[track_caller]
+    fn run(&self, line: &str) -> (String, String) {
+        let output = self.try_run(line);
+        let [out, err] = [output.stdout, output.stderr].map(|it| String::from_utf8(it).unwrap());
+        assert!(output.status.success(), "{line}: {}\n{out}{err}", output.status);
+        (out, err)
+    }
+
+    /// Returns the example lines of `retrial COMMAND --help`, as printed.
+    fn examples(&self, command: &str) -> Vec<String> {
+        let (help, _) = self.run(&format!("retrial {command} --help"));
+        let (_, section) = help.split_once("\nExamples:\n").expect("every command has examples");
+        let lines = section.lines().take_while(|line| !line.is_empty()).map(str::trim);
+        lines.filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
+    }
+}
+
+#[test]
+fn the_examples_of_help_work() {
+    let shell = Shell::new();
+    let top = retrial::cli::command();
+    let commands = top.get_subcommands().filter(|it| !it.is_hide_set()).map(|it| it.get_name());
+    for command in [""].into_iter().chain(commands) {
+        for line in shell.examples(command) {
+            // These run until they are stopped, need Java, or run every lesson. They have tests of their own.
+            if line == "retrial serve" || ["play", "compare", "book"].contains(&command) {
+                top.clone().try_get_matches_from(line.split(' ')).unwrap();
+                let mut files = line.split(' ').filter(|word| word.starts_with("scenarios/"));
+                assert!(files.all(|file| Path::new(CHECKOUT).join(file).exists()), "{line}");
+            } else {
+                shell.run(&line);
+            }
+        }
+    }
+}
+
+#[test]
+fn the_logging_example_shows_each_message_with_its_node() {
+    let shell = Shell::new();
+    let examples = shell.examples("run");
+    let line = examples.iter().find(|line| line.starts_with("RETRIAL_LOG=")).unwrap();
+    let (_, log) = shell.run(line);
+    assert!(log.contains("DEBUG") && log.contains("name=\"b1\""), "{log}");
+    assert!(log.lines().all(|line| line.contains(" retrial_broker::")), "{log}");
+}
+
+#[test]
+fn the_version_names_the_commit_if_there_is_one() {
+    let (version, _) = Shell::new().run("retrial --version");
+    let rest =
+        version.trim_end().strip_prefix(concat!("retrial ", env!("CARGO_PKG_VERSION"))).unwrap();
+    if let Some(given) = option_env!("RETRIAL_COMMIT").filter(|it| !it.is_empty()) {
+        return assert_eq!(rest, format!(" ({given})"));
+    }
+    let git = |arguments: &[&str]| {
+        let output = Command::new("git").args(arguments).current_dir(CHECKOUT).output();
+        output.is_ok_and(|output| output.status.success())
+    };
+    if Path::new(CHECKOUT).join(".git").exists() && git(&["rev-parse", "HEAD"]) {
+        // Not compared with `HEAD`, which may move while the tests run.
+        let (hash, _date) = rest.strip_prefix(" (").unwrap().split_once(' ').unwrap();
+        assert!(git(&["cat-file", "-e", &format!("{hash}^{{commit}}")]), "{version}");
+    } else {
+        assert_eq!(rest, "");
+    }
+}
+
+#[test]
+#[ignore = "needs bash 4"]
+fn bash_completes_a_flag() {
+    let complete = "source retrial.bash; COMP_WORDS=(retrial run --ju); COMP_CWORD=2; \
+                    _retrial retrial --ju run; echo ${COMPREPLY[@]}";
+    let line = format!("retrial completions bash > retrial.bash && bash -c '{complete}'");
+    assert_eq!(Shell::new().run(&line).0, "--junit\n");
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn junitparser_reads_a_report() {
+    let shell = Shell::new();
+    let run = "retrial run scenarios/lessons/20-acks-1-leader-loss.scenario.toml --variant base \
+               --set producers.shop.config.acks=all --seeds 1..=2 --junit junit.xml";
+    assert_eq!(shell.try_run(run).status.code(), Some(1));
+    shell.run("python3 -m venv venv && venv/bin/pip install --quiet junitparser==4.0.2");
+    let script = "import junitparser
+for suite in junitparser.JUnitXml.fromfile('junit.xml'):
+    for case in suite:
+        for it in case.result:
+            print(case.classname, case.name, type(it).__name__, 'reproduce  retrial run' in it.text)";
+    let (out, _) = shell.run(&format!("venv/bin/python -c \"{script}\""));
+    assert_eq!(out, "20-acks-1-leader-loss base Failure True\n");
+}
