@@ -97,7 +97,7 @@ impl Desk<'_> {
                 let last = number(query, "last")?;
                 self.seeds(&text, first.unwrap_or(1)..=last.unwrap_or(1))
             }
-            (Method::Post, "/keep") if self.game.is_none() => self.keep(&text),
+            (Method::Post, "/save") if self.game.is_none() => self.keep(&text),
             _ => Ok(plain(404, "not found")),
         }
     }

@@ -107,10 +107,10 @@ fn a_change_of_the_file_needs_the_pages_origin_and_the_current_text() {
     std::fs::write(&file, &text).unwrap();
     let (_server, address) = play(&file);
     let keep = |before: &str| serde_json::to_string(&[before, "new"]).unwrap();
-    let own = "POST /keep HTTP/1.1\r\nHost: HOST\r\nX-Retrial: play";
+    let own = "POST /save HTTP/1.1\r\nHost: HOST\r\nX-Retrial: play";
     for (head, body, status) in [
         ("GET / HTTP/1.1\r\nHost: evil.example", String::new(), "403"),
-        ("POST /keep HTTP/1.1\r\nHost: HOST", keep(&text), "403"),
+        ("POST /save HTTP/1.1\r\nHost: HOST", keep(&text), "403"),
         (own, keep("another text"), "409"),
         (own, "x".repeat(5 << 20), "413"),
         (own, "no texts".to_owned(), "400"),

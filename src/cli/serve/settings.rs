@@ -238,12 +238,12 @@ mod tests {
         `num.partitions` cannot be `many`: expected a whole number / -
         `offsets.topic.num.partitions` cannot be `0`: expected a number from 1 to 2147483647 / -
         Kafka has no broker setting `flush.messages` / `flush.messages` is a topic setting
-        `ssl.provider` is a Kafka setting that has no effect here / leave it out
+        `ssl.provider` is a Kafka setting that has no effect here / remove it
         `listeners` cannot be set here / use --listen
-        `num.io.threads` is a Kafka setting that has no effect here / leave it out
+        `num.io.threads` is a Kafka setting that has no effect here / remove it
         `listener.name.other.ssl.client.auth`: the only listener is SASL_SSL / --listen names it, as in SASL_SSL://127.0.0.1:9092
         `ssl.client.auth` cannot be `maybe`: expected one of required, requested, none / -
-        `default.replication.factor` cannot be 3 with --brokers 1 / start more brokers, or set it to 1 at most
+        `default.replication.factor` cannot be 3 with --brokers 1 / start more brokers, or set it to at most 1
         ");
     }
 }

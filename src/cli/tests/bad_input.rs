@@ -101,14 +101,14 @@ fn the_error_of_a_damaged_trace_names_the_line() {
         refused(&["replay", &trace], &[&[&trace as &str], parts].concat());
     };
     damaged(b"", &["line 1: the file is empty"]);
-    damaged(SMALL.as_bytes(), &["line 1: no header of a trace that `run --trace` writes"]);
-    damaged(good.replace(third, "{").as_bytes(), &["line 3: no event: "]);
+    damaged(SMALL.as_bytes(), &["line 1: not the header of a trace written by `run --trace`"]);
+    damaged(good.replace(third, "{").as_bytes(), &["line 3: not an event: "]);
     damaged(&good.as_bytes()[..good.len() / 2], &["line "]);
     let cut = &good.as_bytes()[..good.rfind("{\"e\"").unwrap()];
-    damaged(cut, &["line 1: the trace is cut off: "]);
+    damaged(cut, &["line 1: the trace is truncated: "]);
     let mut binary = good.clone().into_bytes();
     binary[good.find('\n').unwrap() + 5] = 0xff;
-    damaged(&binary, &["line 2: no trace: the file is not UTF-8"]);
+    damaged(&binary, &["line 2: not a trace: invalid UTF-8"]);
 }
 
 /// Users can edit the header of a trace, so its plan is validated like a scenario file.

@@ -393,7 +393,7 @@ mod asking {
 
     #[test]
     fn the_answer_is_compared_with_the_outcome() {
-        assert!(compare(&predict(), 1).contains("You said offset 0. It was offset 5."));
+        assert!(compare(&predict(), 1).contains("You said offset 0. The answer is offset 5."));
         assert!(compare(&predict(), 2).contains("You said offset 5, which is correct."));
     }
 }

@@ -5,6 +5,6 @@ mod bad_input;
 mod commands;
 mod exits;
 mod hunts;
-mod renamed;
 mod junit;
 mod manual;
+mod renamed;

@@ -1,4 +1,4 @@
-//! Says whose bug a violation is, if it is one, and what to change.
+//! Attributes a violation to a piece of software, if it is a bug, and suggests a fix.
 
 use retrial_checker::{Trial, Violation};
 use retrial_plan::{BugIn, Plan};
@@ -27,14 +27,14 @@ pub(super) fn bug(trial: &Trial, violation: &Violation) -> Option<&'static str> 
     })
 }
 
-/// True if the evidence shows a real program. Evidence without any client may be about each of them.
+/// True if the evidence involves a real program. Evidence that names no client may concern any of them.
 fn involves_program(trial: &Trial, violation: &Violation) -> bool {
     let nodes = violation.why.iter().map(|link| &trial.history.event(link.event).node);
     let clients: Vec<bool> = nodes.filter_map(|node| is_program(&trial.plan, node)).collect();
     if clients.is_empty() { trial.plan.has_programs() } else { clients.contains(&true) }
 }
 
-/// Returns whether a client is a real program, or `None` if the node is no client.
+/// Returns whether a client is a real program, or `None` if the node is not a client.
 fn is_program(plan: &Plan, node: &str) -> Option<bool> {
     let machine = retrial_model::machine_of(node);
     let group = plan.groups.values().find(|group| group.members.iter().any(|it| it == machine));

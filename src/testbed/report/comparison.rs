@@ -1,30 +1,30 @@
-//! Compares a trial on this project's brokers with the same one on Apache Kafka.
+//! Compares a trial on Retrial's brokers with the same trial on Apache Kafka.
 //!
-//! The two have other timings, so other records may be concerned. Verdicts and their causes have to be the same, and each
-//! expected fact has to be as expected on both.
+//! Timing differs between the two, so different records may be affected. Verdicts and their causes must agree, and each
+//! expected fact must be met on both or on neither.
 
 use retrial_checker::{Trial, TrialEnd, Verdict, survey};
 use retrial_plan::{Expectation, Guarantee};
 use retrial_types::{SortedMap, SortedSet};
 use serde::Serialize;
 
-/// Something that the two trials show differently.
+/// One result in which the two trials differ.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Disagreement {
     /// A guarantee or a fact with its subject, a step, or the trial's end.
     pub about: String,
-    /// The result on this project's brokers.
+    /// The result on Retrial's brokers.
     pub here: String,
     /// The result on Apache Kafka.
     pub apache: String,
 }
 
-/// The results that have to be the same. The end of a trial always has to.
+/// Which results must agree. How the trial ended always must.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Scope {
-    /// Every guarantee, step and expected fact. A file is written so that they do not depend on timing.
+    /// Every guarantee, step and expected fact. Scenario files are written so that these do not depend on timing.
     Everything,
-    /// The guarantees that the plan expects. In a drawn plan all else is chance.
+    /// Only the guarantees that the plan expects. In a generated plan, everything else depends on timing.
     Claims,
 }
 
@@ -32,7 +32,7 @@ pub enum Scope {
 struct Shown {
     /// The part that must be the same in both.
     kind: String,
-    /// All of it, for people.
+    /// The full text, for display.
     text: String,
 }
 
@@ -42,12 +42,12 @@ impl Shown {
     }
 }
 
-/// Returns all in which two trials of one plan disagree, sorted by subject.
+/// Returns every difference between two trials of one plan, sorted by subject.
 pub fn disagreements(here: &Trial, apache: &Trial, scope: Scope) -> Vec<Disagreement> {
     let here = results(here, scope);
     let apache = results(apache, scope);
     let subjects: SortedSet<&String> = here.keys().chain(apache.keys()).collect();
-    let nothing = Shown::plain("nothing to judge");
+    let nothing = Shown::plain("not checked");
     let mut found = Vec::new();
     for about in subjects {
         let here = here.get(about).unwrap_or(&nothing);
@@ -72,7 +72,8 @@ fn results(trial: &Trial, scope: Scope) -> SortedMap<String, Shown> {
     results
 }
 
-/// Apache Kafka does not show enough for `protocol-conformance`, so only a violation of it is a difference.
+/// Apache Kafka does not expose enough to confirm protocol conformance, so only a violation of it counts as a
+/// difference.
 fn is_compared(guarantee: Guarantee, verdict: &Verdict) -> bool {
     guarantee != Guarantee::ProtocolConformance || matches!(verdict, Verdict::Violated { .. })
 }
@@ -120,7 +121,7 @@ fn end(end: &TrialEnd) -> Shown {
         TrialEnd::NoProgress { what } => ("no progress", what.to_string()),
         TrialEnd::SetupFailed { what, .. } => ("a set-up error", what.to_string()),
         TrialEnd::Crashed { message, .. } => ("a crash", message.to_string()),
-        TrialEnd::Broken(broken) => ("a broken invariant", broken.what.to_string()),
+        TrialEnd::Broken(broken) => ("a violated invariant", broken.what.to_string()),
     };
     Shown { kind: kind.to_owned(), text: format!("{kind}: {what}") }
 }

@@ -1,4 +1,4 @@
-//! Sums up a trial in plain words: `14 orders were lost.`
+//! Summarises a trial in plain language: `14 orders were lost.`
 
 use retrial_checker::TrialEnd;
 use retrial_plan::{Guarantee, RecordAt};
@@ -6,7 +6,7 @@ use retrial_types::SortedSet;
 
 use super::survey::{Entry, Report, unmet};
 
-/// The violations that are described by what happened to their records.
+/// The guarantees whose violations are described by what happened to the records.
 const HARMS: [(&[Guarantee], &str); 4] = [
     (
         &[
@@ -52,7 +52,7 @@ pub fn finding(report: &Report) -> Vec<String> {
     sentences
 }
 
-/// Describes the harm to records, or else the first violated guarantee.
+/// Describes what happened to the affected records, or else the first violated guarantee.
 fn violated(report: &Report) -> Vec<String> {
     let mut sentences = Vec::new();
     for (guarantees, harm) in HARMS {
@@ -79,7 +79,7 @@ fn violated(report: &Report) -> Vec<String> {
     sentences
 }
 
-/// True if the records are still ahead of a group that has stopped.
+/// True if the records lie beyond the position of a group that stopped consuming, so they were not skipped.
 fn are_waiting(report: &Report, records: &SortedSet<&RecordAt>) -> bool {
     let lags = report.violations().filter(|(entry, _)| entry.guarantee == Guarantee::LagDrains);
     let reached: Vec<&RecordAt> = lags.flat_map(|(_, it)| &it.records).collect();
@@ -129,7 +129,7 @@ fn subject(records: &SortedSet<&RecordAt>) -> String {
     }
 }
 
-/// Says what is unknown.
+/// Describes the unknown verdicts, if there are any.
 fn unknown(entries: &[Entry]) -> Option<String> {
     let unknown: Vec<&Entry> = entries.iter().filter(|entry| entry.is_unknown()).collect();
     let [lost, twice] = [Guarantee::ProcessedAtLeastOnce, Guarantee::ProcessedAtMostOnce]

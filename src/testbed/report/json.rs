@@ -1,9 +1,9 @@
-//! Writes results for programs: one JSON object per line, each with `"v": 1`.
+//! Machine-readable output: one JSON object per line, each with `"v": 1`.
 //!
-//! Each run has a `run-started`, a `step-fired` per step, a `verdict` per verdict in the order of the terminal, an
-//! `expectation` per expectation and a `run-finished`. With `--logs`, a `printed` per line of a program comes before them.
-//! `finished` ends the output. Times are virtual nanoseconds. Keys and types may be added without a new version; none
-//! changes its meaning.
+//! A run consists of `run-started`, a `step-fired` per step, a `verdict` per verdict (in the same order as in the
+//! terminal), an `expectation` per expectation, and `run-finished`. With `--logs`, a `printed` per line of program
+//! output precedes them. `finished` ends the output. Times are in nanoseconds of virtual time. Keys and types may be
+//! added without a new version, but existing ones never change their meaning.
 
 use std::collections::BTreeMap;
 
@@ -74,7 +74,7 @@ enum What<'a> {
         #[serde(flatten)]
         result: ResultLine<'a>,
     },
-    /// A program or the scenario is set up wrongly, so the run tested nothing.
+    /// A program or the scenario is misconfigured, so the run tested nothing.
     SetupFailed {
         client: &'a str,
         /// The error and its remedy.
@@ -84,7 +84,7 @@ enum What<'a> {
     },
     RunFinished {
         passed: bool,
-        /// The result in plain words.
+        /// The result in plain language.
         finding: String,
         variant: Option<&'a str>,
         seed: u64,
@@ -102,14 +102,14 @@ enum What<'a> {
     },
 }
 
-/// A verdict. All of it is empty for a fact.
+/// A verdict. All fields are empty for a fact.
 #[derive(Default, Serialize, JsonSchema)]
 struct ResultLine<'a> {
     /// `holds`, `violated` or `unknown`.
     verdict: Option<&'static str>,
     /// For a verdict that holds: the kinds of fault that it survived.
     under: Option<Vec<String>>,
-    /// For a verdict that holds: what it rests on.
+    /// For a verdict that holds: what was checked, and under which faults.
     basis: Option<BasisLine>,
     /// For an unknown verdict: why, and the remedy if there is one.
     reason: Option<&'a str>,
@@ -119,17 +119,17 @@ struct ResultLine<'a> {
 #[derive(Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 struct BasisLine {
-    /// The number of things that were checked.
+    /// The number of items checked.
     checked: u64,
-    /// Their name, in the singular: `record`, `commit`.
+    /// The kind of item, in the singular: `record`, `commit`.
     unit: &'static str,
     /// The number of survived faults of each kind; 0 for one that lasted for the whole trial.
     faults: BTreeMap<String, u64>,
-    /// The number of faults that came after all work was done.
+    /// The number of faults injected after all work was done, which tested nothing.
     faults_after_work: u64,
-    /// The number of things that each exemption left out.
+    /// The number of items that each exemption excluded.
     excluded: BTreeMap<String, u64>,
-    /// A limit of the observation.
+    /// A limitation of what could be observed.
     caveat: Option<&'static str>,
 }
 
@@ -154,7 +154,7 @@ struct WhyLine<'a> {
     says: &'a str,
 }
 
-/// Returns the JSON Schema that every line meets.
+/// Returns the JSON Schema of a line.
 pub fn lines_schema() -> serde_json::Value {
     schema_for!(Line<'static>).into()
 }

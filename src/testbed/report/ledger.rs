@@ -1,9 +1,13 @@
-//! Draws each partition's log as a strip, with the deliveries and processing of each record in each group below it.
+//! The tables at the end of a terminal report: each partition's final log, and how often each group received and
+//! processed each record.
 //!
-//! A cell per offset shows `■` for a record in the log, `□` for one of an aborted transaction, and `C` or `A` for the
-//! marker that ends a transaction. For a group it shows `✗` for never, `?` for not seen, `1`, `2` for how often, and `·` for
-//! a record that is not for it: before it began to read, or not committed. A long log shows only the offsets near
-//! something unusual, and a log without any becomes one line.
+//! There is one column per offset. The log row shows `■` for a record, `□` for a record of an aborted transaction, and
+//! `C` or `A` for a commit or abort marker. A group's rows show a count, `✗` for never, `?` for not observed, and `·`
+//! for a record that the group was not expected to read (before its start, or not committed). A long log shows only the
+//! offsets near an anomaly, and a log without any is reduced to one line.
+//!
+//! Unlike `picture`, which follows each replica over time, this shows the log as it was read back, with leader epochs
+//! and delivery counts.
 
 use retrial_history::{Event, LogChange, TransactionResult};
 use retrial_model::Model;
@@ -15,15 +19,14 @@ use super::{Look, Report, words};
 
 /// Number of offsets shown on either side of a change.
 const AROUND: i64 = 2;
-/// A log of at most so many offsets is shown whole.
+/// A log with at most this many offsets is shown in full.
 const SHORT: i64 = 24;
-/// If all strips together take more lines than this, only those with something unusual are drawn, as far as there is
-/// room.
+/// If all tables together need more lines than this, only those with an anomaly are drawn, as far as they fit.
 const LINES: usize = 24;
-/// So many logs that are not drawn have a line of their own.
+/// At most this many of the logs without a table get a summary line.
 const NAMED: usize = 6;
 
-/// Returns all strips as text with colours; empty if the trial read no log back.
+/// Renders all tables, with colours. Returns an empty string if the trial read no log back.
 pub(crate) fn ledgers(report: &Report, look: &Look) -> String {
     let model = Model::of(&report.trial.history);
     let mut partitions = partitions(report, &model);
@@ -53,7 +56,7 @@ pub(crate) fn ledgers(report: &Report, look: &Look) -> String {
         let more = words::count(plain - NAMED, "more partition");
         out.push_str(&format!("    and {more}\n"));
     }
-    // A strip ends in a blank line, but a log in one line does not.
+    // A table ends with a blank line, but a summary line does not.
     if !out.is_empty() && !out.ends_with("\n\n") {
         out.push('\n');
     }
@@ -65,7 +68,7 @@ struct Row<'a> {
     name: String,
     reader: &'a Reader<'a>,
     times: &'a Times,
-    /// False if a record without an event may have been done all the same.
+    /// False if the absence of an event does not prove that the record was not handled.
     is_certain: bool,
     /// Text after the row.
     note: String,
@@ -78,7 +81,7 @@ struct Strip<'a> {
     /// The leader epoch that wrote each offset; empty if one epoch wrote all.
     epochs: SortedMap<Offset, i32>,
     rows: Vec<Row<'a>>,
-    /// True if any record is missing, repeated, late, or named by a verdict.
+    /// True if any record is missing, duplicated, out of order, or named by a verdict.
     odd: bool,
     /// Offsets that look different from the previous one.
     changes: SortedSet<Offset>,
@@ -145,7 +148,7 @@ impl<'a> Strip<'a> {
         Some(strip)
     }
 
-    /// Returns the number of lines that it takes if its offsets fit on one.
+    /// Returns the height of the table, assuming that its columns do not wrap.
     fn lines(&self) -> usize {
         let rare =
             [!self.records.late.is_empty(), !self.epochs.is_empty(), !self.records.lost.is_empty()];
@@ -161,11 +164,11 @@ impl<'a> Strip<'a> {
         self.records.lost.last().map_or(self.end, |last| self.end.max(*last + 1))
     }
 
-    /// Finds the unusual offsets, and those where the strip changes.
+    /// Finds the anomalous offsets, and those that look different from their predecessor.
     fn compare(&mut self) {
         let mut before = None;
         for offset in self.offsets() {
-            // Markers are in their places, and no group gets them.
+            // Transaction markers are never delivered, so their counts mean nothing.
             if self.records.is_marker(offset) {
                 continue;
             }
@@ -184,7 +187,7 @@ impl<'a> Strip<'a> {
         }
     }
 
-    /// Returns the line for a log without anything unusual.
+    /// Returns the one-line summary of a log.
     fn one_line(&self) -> String {
         let mut line = format!(
             "    {}  {}",
@@ -235,7 +238,7 @@ impl<'a> Strip<'a> {
         let label =
             names.chain([width_of(&self.records.partition.to_string()), 9]).max().unwrap_or(9) + 2;
         let cell = (self.shown_end().0 - 1).max(0).to_string().len() + 1;
-        // Subtract the blanks before the label, and leave room for the notes at the end of the last piece.
+        // Subtract the indent, the row labels and a margin.
         let room = look.width.saturating_sub(4 + label + 2);
         let columns = self.columns();
         if columns.is_empty() {
@@ -275,16 +278,16 @@ impl<'a> Strip<'a> {
             piece.line("epoch", Tone::Plain, |offset| self.epoch(offset), "", out);
         }
         if !self.records.lost.is_empty() {
-            let gone =
-                format!("{} gone", words::count(self.records.lost.len(), "acknowledged record"));
-            piece.line("acked", Tone::Plain, |offset| self.acked(offset), &gone, out);
+            let note =
+                format!("{} lost", words::count(self.records.lost.len(), "acknowledged record"));
+            piece.line("acked", Tone::Plain, |offset| self.acked(offset), &note, out);
         }
         for row in &self.rows {
             piece.line(&row.name, Tone::Plain, |offset| row.cell(offset), &row.note, out);
         }
     }
 
-    /// Returns the sign for the record or marker at an offset.
+    /// Returns the symbol for the record or marker at an offset.
     fn logged(&self, offset: Offset) -> (String, Tone) {
         let (sign, tone) = match self.records.transaction(offset) {
             Some(Transaction::Marker(TransactionResult::Commit)) => ("C", Tone::Dim),
@@ -303,7 +306,7 @@ impl<'a> Strip<'a> {
         }
     }
 
-    /// Returns the mark of an offset: whether the log still holds its acknowledged record.
+    /// Returns `✗` if the record acknowledged at this offset was lost, and `✓` otherwise.
     fn acked(&self, offset: Offset) -> (String, Tone) {
         match self.records.lost.contains(&offset) {
             true => ("✗".to_owned(), Tone::Bad),
@@ -311,7 +314,7 @@ impl<'a> Strip<'a> {
         }
     }
 
-    /// Returns the record's own number, marked if the record is late.
+    /// Returns the number that the producer gave the record, highlighted if it is duplicated or out of order.
     fn number(&self, offset: Offset) -> (String, Tone) {
         let Some(id) = self.records.at(offset).and_then(|record| record.id.as_ref()) else {
             return ("·".to_owned(), Tone::Dim);
@@ -321,11 +324,11 @@ impl<'a> Strip<'a> {
     }
 }
 
-/// The part of a strip that fits beside the names on one page.
+/// The columns of a table that fit on one line.
 struct Piece<'a> {
     columns: &'a [Option<Offset>],
     is_last: bool,
-    /// The width of the names.
+    /// The width of the row labels.
     label: usize,
     /// The width of a cell.
     cell: usize,
@@ -333,7 +336,7 @@ struct Piece<'a> {
 }
 
 impl Piece<'_> {
-    /// Writes a line with a cell for each column. The last piece has the note.
+    /// Writes one row. The note is shown only in the last piece.
     fn line(
         &self,
         name: &str,
@@ -367,7 +370,7 @@ impl Row<'_> {
         self.times.get(&offset).map_or(0, Vec::len)
     }
 
-    /// True if the record was counted more than once, or never although the group had to read it.
+    /// True if the count is above one, or zero although the group was expected to read the record.
     fn is_odd(&self, offset: Offset) -> bool {
         match self.count(offset) {
             0 => self.reader.owed.contains(&offset),

@@ -1,24 +1,25 @@
-//! Turns trials into text for people and programs, with no clock and no file.
+//! Renders the results of trials, as text for people and as JSON for programs.
 //!
-//! | module | shows |
+//! Everything here is a pure function of the plan, the history and the verdicts: the crate reads no clock and no file,
+//! and knows nothing of the simulator. Start at [`Report`] and [`trial_page`].
+//!
+//! | module | contents |
 //! |---|---|
-//! | `story` | one trial as a table of events by machine |
-//! | `records` | what became of each record, for `ledger` and `picture` |
-//! | `ledger` | each partition's log, and the processing of its records in each group |
-//! | `survey` | the verdicts that every form of report shows, in their order |
-//! | `finding` | their sum in plain words |
-//! | `verdicts` | verdicts and expectations, with the chain of evidence |
-//! | `advice` | whose bug a violation is, and what to change |
+//! | `survey` | [`Report`]: selects and orders the verdicts that every output format shows |
+//! | `page` | the terminal report of one trial, assembled from the next four |
+//! | `story` | the timeline: a table of events by machine |
+//! | `ledger` | each partition's final log, and what each group did with its records |
+//! | `finding` | the result in a sentence or two |
+//! | `verdicts`, `advice` | verdicts and expectations, with evidence, cause and remedy |
+//! | `tally`, `reasons`, `sweep` | results over many seeds, grouped by cause |
+//! | `json` | the same results as JSON lines |
+//! | `records` | what happened to each record; the input of `ledger` and `picture` |
+//! | `picture`, `moment` | the state of the cluster after each event; one such state in the terminal |
+//! | `trace`, `sentence` | trace files; a one-line description of any event |
+//! | `repeat`, `parting`, `comparison` | differences from a repetition, from another run, and from Apache Kafka |
 //! | `logs` | the output of real programs |
-//! | `sweep` | many seeds of many scenarios |
-//! | `json` | the same as JSON lines |
-//! | `picture` | the cluster at each moment, as tables of cells |
-//! | `moment` | one moment of it in the terminal |
-//! | `parting` | two runs side by side, from where they part |
-//! | `comparison` | where a trial on Apache Kafka disagrees with one on this project's brokers |
-//! | `trace` | all events, to be read and to be replayed |
-//!
-//! It sees the history and its model, the plan and the verdicts, and nothing of the machinery behind them.
+//! | `origin` | the command that reproduces a trial |
+//! | `look`, `words` | width, colours and wrapping; formatting of times, offsets and counts |
 
 mod advice;
 mod comparison;

@@ -1,42 +1,42 @@
-//! Defines the look of a report: its width, its signs and its colours.
+//! The presentation of a report: width, character set, colours and line wrapping.
 //!
-//! Reports are written in Unicode with colour escapes. [`Look::finish`] turns the signs into ASCII on request, and the
-//! writer (anstream) removes colours where the output cannot show them. A colour never has a meaning alone: every
-//! coloured word has a sign or is plain by itself.
+//! Reports are rendered in Unicode with colour escapes. [`Look::finish`] converts the symbols to ASCII on request, and
+//! the writer (anstream) strips colours where the output cannot show them. Colour never carries meaning by itself:
+//! coloured text always has a symbol or is self-explanatory.
 
 use anstyle::{AnsiColor, Style};
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
-/// The characters that may appear.
+/// The character set of a report.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum Signs {
     Unicode,
-    /// One ASCII character for each sign, so that columns stay aligned.
+    /// One ASCII character for each symbol, so that columns stay aligned.
     Ascii,
 }
 
-/// The page that a report is laid out for.
+/// The terminal that a report is laid out for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct Look {
-    /// Number of columns of the page.
+    /// The width in columns.
     pub width: usize,
     pub signs: Signs,
 }
 
 impl Look {
-    /// Width of a page whose terminal is not known.
+    /// The width used when the output is not a terminal.
     pub const DEFAULT_WIDTH: usize = 100;
-    /// The least width: narrower pages are laid out as if they had it.
+    /// The minimum width; a narrower terminal is treated as having this width.
     pub const MIN_WIDTH: usize = 40;
 
-    /// Returns the look of a page with so many columns.
+    /// Returns the layout for a terminal of `width` columns.
     pub fn new(width: usize, signs: Signs) -> Self {
         Look { width: width.max(Self::MIN_WIDTH), signs }
     }
 
-    /// Returns the text in characters that the page can show.
+    /// Converts the text to the character set.
     pub fn finish(&self, text: String) -> String {
         match self.signs {
             Signs::Unicode => text,
@@ -67,7 +67,7 @@ fn ascii(sign: char) -> char {
     }
 }
 
-/// The meaning of a coloured word.
+/// The role of a piece of text, which determines its colour.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Tone {
     Plain,
@@ -93,7 +93,7 @@ impl Tone {
         }
     }
 
-    /// Returns the text in this tone, filled with uncoloured blanks to `width` columns.
+    /// Returns the text in this tone, padded with uncoloured spaces to `width` columns.
     pub(crate) fn cell(self, text: &str, width: usize) -> String {
         let missing = width.saturating_sub(width_of(text));
         format!("{}{:missing$}", self.paint(text), "")
@@ -110,19 +110,19 @@ impl Tone {
     }
 }
 
-/// Returns the number of columns that a text takes.
+/// Returns the display width of a text, in columns.
 pub(super) fn width_of(text: &str) -> usize {
     text.width()
 }
 
-/// Returns `text` filled with blanks to `width` columns.
+/// Pads `text` with spaces to `width` columns.
 pub(super) fn pad(text: &str, width: usize) -> String {
     let missing = width.saturating_sub(width_of(text));
     format!("{text}{:missing$}", "")
 }
 
-/// Returns the text with its longer lines on several, each with the line's indent. Behind a label and two blanks, the
-/// other lines begin where the first one does.
+/// Wraps the lines that are wider than `width`, keeping their indent. If a line starts with a label followed by two
+/// spaces, its continuation lines are aligned with the text after the label.
 pub fn fit(text: &str, width: usize) -> String {
     let mut out = String::new();
     for line in text.lines() {
@@ -143,9 +143,9 @@ pub fn fit(text: &str, width: usize) -> String {
     out
 }
 
-/// Returns lines of at most `width` columns. Lines break between words, or inside a word of wide characters, because
-/// Chinese has no blanks. Any other longer word stays whole. Line ends in the text count as blanks, an empty line as
-/// the end of a paragraph.
+/// Wraps text to at most `width` columns. Lines break between words, and also around wide characters, because Chinese
+/// has no spaces. Any other overlong word is kept whole. A newline counts as a space, and an empty line ends a
+/// paragraph.
 pub(super) fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut lines = Vec::new();
     for paragraph in text.trim().split("\n\n") {

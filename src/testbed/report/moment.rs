@@ -1,4 +1,4 @@
-//! Shows the cluster at one moment of a trial: machines, and the same tables as the page of a run.
+//! `replay --until`: the state of the cluster at one moment, with the same tables as the HTML page.
 
 use std::{fmt, str::FromStr};
 
@@ -42,7 +42,7 @@ impl fmt::Display for Moment {
     }
 }
 
-/// Returns the story up to the moment, and the cluster's state then.
+/// Renders the timeline up to the moment, and the state of the cluster then. Fails if the trial has no event there.
 pub fn moment(report: &Report, moment: Moment, look: &Look) -> Result<String, String> {
     let trial = &report.trial;
     let events = &trial.history.events;
@@ -55,7 +55,7 @@ pub fn moment(report: &Report, moment: Moment, look: &Look) -> Result<String, St
         let end = words::time(events.last().map_or(0, |event| event.at));
         format!("the trial has no event at {moment}: it has e0 to e{last}, and ends at {end}")
     })?;
-    // The evidence of verdicts may come later.
+    // Verdicts are dropped, because their evidence may lie after the moment.
     let mut before = Report { trial: trial.clone(), entries: Vec::new() };
     before.trial.history.events.truncate(upto);
     let mut out = story(&before, look);
@@ -87,7 +87,7 @@ fn machines(timelines: &Timelines, look: &Look, out: &mut String) {
     }
 }
 
-/// Writes a table with the signs of the table at the end of a run.
+/// Writes one table, with the same symbols as the tables at the end of a report.
 fn draw(table: &Table, rows: &[Row], look: &Look, out: &mut String) {
     let head = format!("{}  {}", Tone::Strong.paint(&table.name), rows[0].note);
     out.push_str(&format!("\n    {}\n", head.trim_end()));
@@ -132,7 +132,7 @@ fn draw(table: &Table, rows: &[Row], look: &Look, out: &mut String) {
     legend(rows, look, out);
 }
 
-/// Explains the signs that do not speak for themselves.
+/// Writes a legend for the symbols that are not self-explanatory.
 fn legend(rows: &[Row], look: &Look, out: &mut String) {
     let mut told: Vec<String> = Vec::new();
     for cell in rows.iter().flat_map(|row| &row.cells).flatten() {

@@ -1,4 +1,4 @@
-//! Writes the command line that repeats a trial.
+//! Builds the command line that reproduces a trial.
 
 use std::ops::RangeInclusive;
 
@@ -15,7 +15,7 @@ pub struct Origin {
     pub variants: usize,
 }
 
-/// The change that has an option of its own.
+/// The prefix of the override that `--kafka` sets.
 pub const RELEASE: &str = "run.apache-kafka=";
 
 impl Origin {
@@ -55,10 +55,10 @@ impl Origin {
     }
 }
 
-/// The name of the scenario without a variant on the command line.
+/// The name that `--variant` uses for the scenario without any variant.
 pub const BASE: &str = "base";
 
-/// Quotes the word for a shell.
+/// Quotes an argument for a POSIX shell, if it needs quoting.
 pub fn quoted(word: &str) -> String {
     let is_plain =
         word.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_./=:,+@%".contains(letter));
@@ -69,7 +69,7 @@ pub fn quoted(word: &str) -> String {
     }
 }
 
-/// Returns the build for which a trace digest is valid.
+/// Returns the version for which a trace digest is valid.
 pub(crate) fn engine() -> String {
     format!("retrial {}", env!("CARGO_PKG_VERSION"))
 }

@@ -1,4 +1,4 @@
-//! Writes one `retrial run` as a page: title, story, ledgers, verdicts, and the command that repeats it.
+//! The terminal report of `retrial run`: title, timeline, log tables, verdicts, and the command that reproduces it.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use super::look::{Tone, wrap};
 use super::{Look, Origin, Report, as_expected, engine, ledgers, story, verdicts, words};
 use super::{repeat::unrepeatable, survey::tolerance};
 
-/// Returns the page of one trial without the closing line. `variants` is the number of further variants; `about` is the
-/// summary of the scenario or of the variant.
+/// Renders the report of one trial, without the closing lines. `variants` is the number of other variants; `about` is
+/// the description of the scenario or of the variant.
 pub fn trial_page(report: &Report, variants: usize, about: Option<&str>, look: &Look) -> String {
     let mut out = look.finish(head(&report.trial, variants, look));
     if let Some(about) = about {
@@ -30,7 +30,7 @@ pub fn trial_page(report: &Report, variants: usize, about: Option<&str>, look: &
 fn head(trial: &Trial, variants: usize, look: &Look) -> String {
     let plan = &trial.plan;
     let mut out = String::new();
-    // The title describes the result of the base.
+    // The title describes the outcome of the base scenario, which may not hold for a variant.
     let title = match &trial.variant {
         Some(variant) => format!("Variant {variant} of \"{}\"", plan.title),
         None => plan.title.clone(),
@@ -61,13 +61,13 @@ fn head(trial: &Trial, variants: usize, look: &Look) -> String {
     out
 }
 
-/// Returns the sentence to remember, below the last run.
+/// Renders a lesson's takeaway, which follows the last run.
 pub fn takeaway(text: &str, look: &Look) -> String {
     let lines = wrap(text, look.width.saturating_sub(4).min(88));
     look.finish(format!("\n    {}\n", lines.join("\n    ")))
 }
 
-/// Returns `7 of 7 expectations met, 3 runs, 27.4 s of virtual time in 31 ms`, and the command that repeats it.
+/// Returns `7 of 7 expectations met, 3 runs, 27.4 s of virtual time in 31 ms`, and the command that reproduces the run.
 pub fn closing(trials: &[&Trial], origin: &Origin, wall: Duration, look: &Look) -> String {
     let mut met = 0;
     let mut all = 0;
@@ -84,11 +84,11 @@ pub fn closing(trials: &[&Trial], origin: &Origin, wall: Duration, look: &Look) 
     let virtual_time: Duration = trials.iter().map(|trial| trial.virtual_time).sum();
     let good = trials.iter().all(|trial| as_expected(trial));
     let mut text = match all {
-        0 => "nothing expected".to_owned(),
+        0 => "no expectations".to_owned(),
         _ => format!("{met} of {all} expectations met"),
     };
     if optional > 0 {
-        text.push_str(&format!(" ({optional} need not be on every seed)"));
+        text.push_str(&format!(" ({optional} not required on every seed)"));
     }
     let tone = if good { Tone::Good } else { Tone::Bad };
     let runs = words::count(trials.len(), "run");
@@ -96,7 +96,7 @@ pub fn closing(trials: &[&Trial], origin: &Origin, wall: Duration, look: &Look) 
     let text = format!("{text}, {runs}, {virtual_time} of virtual time in {wall}");
     let mut out = "\n".to_owned();
     for (index, line) in wrap(&text, look.width).iter().enumerate() {
-        // The result is coloured, which is before the first comma.
+        // Only the result, up to the first comma, is coloured.
         let (result, rest) = line.split_at(line.find(',').filter(|_| index == 0).unwrap_or(0));
         out.push_str(&format!("{}{rest}\n", tone.paint(result)));
     }

@@ -1,4 +1,4 @@
-//! Lines up two runs, and shows where they part.
+//! `retrial diff`: aligns two runs, and shows where they diverge.
 
 use retrial_checker::{Trial, survey};
 use retrial_history::Event;
@@ -8,12 +8,13 @@ use super::look::{Tone, pad, width_of, wrap};
 use super::story::{Line, story_lines};
 use super::{Look, sentence::sentence, words};
 
-/// Number of equal lines that are shown before and after a difference.
+/// The number of context lines before and after a difference.
 const AROUND: usize = 2;
-/// The largest number of lines that are shown; the first differences say most.
+/// The maximum number of lines shown; the first differences are the most informative.
 const SHOWN: usize = 60;
 
-/// Returns the first event in which two runs differ, and their stories side by side. `names` are the runs' names.
+/// Renders the first event in which two runs differ, a diff of their timelines, and the verdicts that differ. `names`
+/// labels the runs.
 pub fn parting(trials: [&Trial; 2], names: [&str; 2], look: &Look) -> String {
     let mut out = String::new();
     let [one, other] = trials.map(|trial| &trial.history.events[..]);
@@ -23,7 +24,8 @@ pub fn parting(trials: [&Trial; 2], names: [&str; 2], look: &Look) -> String {
         out.push_str("The same events in the same order.\n");
         return look.finish(out);
     };
-    let head = format!("The first {} are the same. Then they part:", words::count(first, "event"));
+    let head =
+        format!("The first {} are the same. Then they diverge:", words::count(first, "event"));
     for line in wrap(&head, look.width) {
         out.push_str(&format!("{}\n", Tone::Strong.paint(&line)));
     }
@@ -48,7 +50,7 @@ fn said(event: &Event) -> String {
     format!("{} {}", event.node, sentence(&event.kind))
 }
 
-/// Writes the lines of both stories. Those of one run alone have its sign.
+/// Writes a unified diff of the two timelines.
 fn stories(trials: [&Trial; 2], names: [&str; 2], look: &Look, out: &mut String) {
     let [one, other] = trials.map(story_lines);
     let texts = [&one, &other]
@@ -64,7 +66,7 @@ fn stories(trials: [&Trial; 2], names: [&str; 2], look: &Look, out: &mut String)
         }
     }
     let [minus, plus] = names;
-    let head = format!("Their stories (- {minus}; + {plus}):");
+    let head = format!("Their timelines (- {minus}; + {plus}):");
     wrap(&head, look.width).iter().for_each(|line| out.push_str(&format!("{line}\n")));
     let mut shown = 0;
     let mut left_out = 0;
@@ -92,7 +94,7 @@ fn stories(trials: [&Trial; 2], names: [&str; 2], look: &Look, out: &mut String)
     out.push('\n');
 }
 
-/// Returns the text without its times, which differ in any two runs.
+/// Removes the times from a line, because they differ between any two runs.
 fn timeless(text: &str) -> String {
     let words = text.split(' ').filter(|word| {
         let number = word.trim_end_matches([',', ';', ')']).strip_suffix('s');
@@ -108,7 +110,8 @@ fn gap(left_out: &mut usize, out: &mut String) {
     }
 }
 
-/// Writes the guarantees whose verdicts differ. The runs may expect different things, so every guarantee counts.
+/// Writes the guarantees whose verdicts differ. The runs may have different expectations, so every guarantee is
+/// checked.
 fn verdicts(trials: [&Trial; 2], names: [&str; 2], look: &Look, out: &mut String) {
     let [one, other] = trials.map(|trial| survey(&trial.plan, &trial.history));
     let mut subjects: Vec<_> =
@@ -121,7 +124,7 @@ fn verdicts(trials: [&Trial; 2], names: [&str; 2], look: &Look, out: &mut String
             let mut findings = findings.iter();
             let found =
                 findings.find(|finding| finding.guarantee == guarantee && finding.of == *of);
-            found.map_or("nothing to judge", |finding| finding.actual.as_str())
+            found.map_or("not checked", |finding| finding.actual.as_str())
         });
         let is_broken = actual.iter().any(|actual| actual.starts_with("violated"));
         if actual[0] == actual[1] || !is_broken {

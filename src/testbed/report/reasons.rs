@@ -1,4 +1,4 @@
-//! Gathers the seeds of a sweep by their result: what broke and its cause, what is unknown and why, what holds.
+//! Groups the seeds of a sweep by result: violations by cause, unknown verdicts by reason, and guarantees that hold.
 
 use indexmap::IndexMap;
 use retrial_checker::{Judgement, Trial, TrialEnd, Verdict, Violation};
@@ -7,17 +7,17 @@ use retrial_types::{SortedMap, SortedSet};
 use super::survey::{Entry, Report, names, unmet};
 use super::{advice::advice, verdicts, words};
 
-/// How bad a reason is. The worst comes first.
+/// The severity of a reason; the most severe sorts first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Gravity {
-    /// Simulated code panicked, or an invariant broke.
+    /// Simulated code panicked, an invariant was violated, or the set-up failed.
     Bug,
     NoProgress,
     /// A guarantee is violated.
     Violated,
     /// Something else is not as expected, or a step never fired.
     Unexpected,
-    /// A guarantee could not be judged.
+    /// A guarantee's verdict is unknown.
     Unknown,
     Holds,
 }
@@ -27,14 +27,15 @@ pub(super) enum Gravity {
 pub(super) struct Seen {
     /// `acked-records-survive shop (unclean-election)`
     pub reason: String,
-    /// The result of the smallest seed, if the reason does not say all.
+    /// The result of the smallest seed, if it adds detail to the reason.
     pub first: String,
     /// For a violation: what to change.
     pub advice: Option<String>,
     seeds: SortedSet<u64>,
 }
 
-/// Reasons by gravity and text. Seeds that are stuck for one reason differ in times and offsets, so the text has none.
+/// Reasons by severity and text. Digits are removed from the key, because seeds that fail for the same reason differ in
+/// times and offsets.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Reasons(SortedMap<(Gravity, String), Seen>);
 
@@ -69,7 +70,7 @@ impl Reasons {
         if let Some(Verdict::Violated { violations }) = &judgement.verdict {
             self.add_violations(&format!("{what} {of}"), violations, trial, &outcome);
         } else if trial.end == TrialEnd::Finished {
-            // Otherwise it follows from the early end.
+            // If the trial ended early, that is the reason, and it has been recorded.
             self.see(Gravity::Unexpected, format!("{what} {of}"), trial.seed, outcome);
         }
     }

@@ -1,5 +1,4 @@
-//! Gathers from the model what became of each record of a partition. The strips of the terminal and the tables of a
-//! moment both show this.
+//! Collects from the model what happened to each record of a partition. Both `ledger` and `picture` display this.
 
 use retrial_guarantees::lost_records;
 use retrial_history::{
@@ -18,21 +17,22 @@ pub(super) type Times = SortedMap<Offset, Vec<EventId>>;
 /// The records of a partition, and what groups did with them.
 pub(super) struct Records<'a> {
     pub partition: TopicPartition,
-    /// The highest end that a copy of the log had.
+    /// The highest log end offset that any replica reached.
     pub end: i64,
-    /// Every broker that had a copy.
+    /// Every broker that was ever a replica.
     pub nodes: Vec<NodeName>,
     /// The log at the end, if it was read back.
     pub log: Option<FinalLog<'a>>,
-    /// How the transaction of an offset ended, and where its marker is. A marker is at its own place.
+    /// For each transactional offset: the outcome of its transaction, and the offset of the marker (its own, for a
+    /// marker).
     pub transactions: SortedMap<Offset, (Transaction, Offset)>,
     /// The first acknowledgement at each offset.
     pub acked: SortedMap<Offset, EventId>,
-    /// Acknowledged records that are not there at the end.
+    /// Acknowledged records that are missing at the end.
     pub lost: SortedSet<Offset>,
-    /// Records that are there twice, or after a later one of their producer.
+    /// Records that are duplicates, or follow a later record of the same producer.
     pub late: SortedSet<Offset>,
-    /// Records that a violation names. An early commit alone does no harm to its records.
+    /// Records named by a violation, other than a premature commit, which by itself loses nothing.
     pub named: SortedSet<Offset>,
     pub readers: Vec<Reader<'a>>,
 }
@@ -49,19 +49,19 @@ pub(super) enum Transaction {
 pub(super) struct Reader<'a> {
     pub group: &'a str,
     pub setup: &'a GroupSetup,
-    /// The first offset that the group had to read.
+    /// The first offset that the group was expected to read.
     pub began: Offset,
-    /// The records that it had to do.
+    /// The records that it was expected to process.
     pub owed: SortedSet<Offset>,
     /// False if it may have done more than the history shows, or if the trial stopped waiting for it.
     pub is_certain: bool,
     pub delivered: Times,
     pub processed: Times,
-    /// The times that a record got its effects, if these differ from the processing.
+    /// When the effects of each record were applied, if their counts differ from those of processing.
     pub effects: Option<Times>,
 }
 
-/// Returns the partitions in the order of the file, which is that of the records' way, without Kafka's own topics.
+/// Returns the partitions of user topics in the order of the scenario file, which usually follows the flow of data.
 pub(super) fn partitions<'a>(report: &Report, model: &Model<'a>) -> Vec<Records<'a>> {
     let all = model.incarnations.all().map(|(partition, _)| partition);
     let all: SortedSet<&TopicPartition> = all.chain(model.logs.keys().copied()).collect();
@@ -85,7 +85,7 @@ pub(super) fn partitions<'a>(report: &Report, model: &Model<'a>) -> Vec<Records<
     all
 }
 
-/// Returns the records of the partition that the violations of some verdicts name.
+/// Returns the offsets in the partition that are named by violations of the verdicts for which `counts` is true.
 pub(super) fn named(
     report: &Report,
     partition: &TopicPartition,
@@ -166,14 +166,15 @@ impl<'a> Records<'a> {
             && self.transaction(offset).is_none()
     }
 
-    /// False for a marker, for an aborted record that the group does not get, and before the group began to read.
+    /// True if the group is expected to read the offset: not a marker, not hidden by `read_committed`, and not before
+    /// its start.
     pub(crate) fn is_for(&self, reader: &Reader, offset: Offset) -> bool {
         let is_hidden = self.is_aborted(offset) && reader.setup.read_committed;
         offset >= reader.began && !is_hidden && !self.is_marker(offset)
     }
 }
 
-/// Returns the fate of each offset that belongs to a transaction.
+/// Returns the transaction outcome and the marker's offset for each transactional offset.
 fn transactions(
     model: &Model<'_>,
     partition: &TopicPartition,
@@ -196,7 +197,7 @@ fn transactions(
     found
 }
 
-/// Returns the offsets of records that are there twice, or after a later one of the same producer.
+/// Returns the offsets of records that are duplicates, or follow a later record of the same producer.
 fn late(records: &[LoggedRecord]) -> SortedSet<Offset> {
     let mut highest: SortedMap<&str, u64> = SortedMap::new();
     let mut late = SortedSet::new();
@@ -211,7 +212,7 @@ fn late(records: &[LoggedRecord]) -> SortedSet<Offset> {
     late
 }
 
-/// For each place of a record that went through a retry topic: all that the group has seen of this piece of work.
+/// For each offset of a record that went through a retry topic: everything that the group did with it and its copies.
 type Forwarded<'m> = SortedMap<(&'m TopicPartition, Offset), Vec<Seen<'m>>>;
 
 fn forwarded<'m>(model: &'m Model<'_>, group: &str) -> Forwarded<'m> {
@@ -236,7 +237,8 @@ impl<'a> Reader<'a> {
         let [mut delivered, mut processed, mut effects] = [(); 3].map(|()| Times::new());
         let entries = model.ledgers.group(group).and_then(|group| group.get(partition));
         for (offset, here) in entries.into_iter().flatten() {
-            // Of the records that an offset held, the one in the log at the end counts, or else the last one.
+            // After a truncation an offset may have held several records. Use the one in the final log, or else the
+            // last one.
             let entry = match records.at(*offset) {
                 Some(logged) => {
                     here.iter().find(|it| it.record.is_none() || it.record == logged.id)
@@ -273,7 +275,8 @@ fn sorted<'e>(events: impl Iterator<Item = &'e EventId>) -> Vec<EventId> {
     events
 }
 
-/// Returns an event for each time that these effects complete a record. A group may need several for that.
+/// Returns one event for each time that these effects complete a record; a group may require several effects per
+/// record.
 fn completions(
     model: &Model<'_>,
     group: &str,
@@ -303,8 +306,8 @@ fn positions<'m>(
     })
 }
 
-/// Returns the offset at which a group began to read. A reset to the end does not count for a group, because the group
-/// had to read the records before it. A reader chose its partitions and its start.
+/// Returns the offset from which a group was expected to read. For a consumer group, a reset to the latest offset does
+/// not excuse the earlier records; a reader chooses its own start.
 fn beginning(model: &Model<'_>, group: &str, setup: &GroupSetup, of: &TopicPartition) -> Offset {
     let starts = positions(model, group, of).map(|(_, offset, why)| match why {
         PositionReason::ResetToLatest if !setup.reader => Offset(0),
@@ -313,8 +316,8 @@ fn beginning(model: &Model<'_>, group: &str, setup: &GroupSetup, of: &TopicParti
     starts.min().unwrap_or_default()
 }
 
-/// Returns the event after which a group could not process a record any more: a member began to read after it, or it was
-/// deleted. [`END`] if there is none.
+/// Returns the event after which a group could no longer process a record, because a member started past it or it was
+/// deleted. Returns [`END`] if there is none.
 pub(super) fn passed(
     model: &Model<'_>,
     group: &str,

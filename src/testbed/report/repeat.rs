@@ -5,8 +5,8 @@ use retrial_history::ProgramEvent;
 
 use crate::sentence::sentence;
 
-/// Returns the difference between a trial and its repetition with the same plan and seed; `None` if all of their data
-/// are equal.
+/// Describes the first difference between a trial and its repetition with the same plan and seed; `None` if they are
+/// identical.
 pub fn difference(first: &Trial, again: &Trial) -> Option<String> {
     let digest = first.digest();
     let repeated = again.digest();
@@ -24,13 +24,13 @@ pub fn difference(first: &Trial, again: &Trial) -> Option<String> {
         )
     } else if first.history.events.len() != again.history.events.len() {
         let [one, two] = [first, again].map(|trial| trial.history.events.len());
-        format!("{one} events, then {two}, the first of them the same")
+        format!("{one} events, then {two}, with a common prefix")
     } else if digest != repeated {
-        "the same history, but not the same packets, syncs or lives of machines".to_owned()
+        "the same history, but not the same packets, syncs or machine restarts".to_owned()
     } else if (&first.end, &first.judgements, &first.unfired)
         != (&again.end, &again.judgements, &again.unfired)
     {
-        "the same history, judged in two ways".to_owned()
+        "the same history, but different verdicts".to_owned()
     } else {
         return None;
     };
@@ -56,7 +56,7 @@ mod tests {
     use super::difference;
     use crate::tests::lesson;
 
-    /// Returns the difference if the repetition is changed like this, as in a world that is not deterministic.
+    /// Returns the reported difference when `change` simulates nondeterminism in the repetition.
     fn told(change: impl Fn(&mut Trial)) -> Option<String> {
         let first = lesson();
         let mut again = first.clone();
@@ -82,7 +82,10 @@ mod tests {
             " paused` at ",
         );
         is_told(&|trial| trial.history.events.truncate(5), "events, then 5");
-        is_told(&|trial| trial.judgements[0].met = false, "judged in two ways");
-        is_told(&|trial| trial.end = TrialEnd::NoProgress { what: String::new() }, "two ways");
+        is_told(&|trial| trial.judgements[0].met = false, "but different verdicts");
+        is_told(
+            &|trial| trial.end = TrialEnd::NoProgress { what: String::new() },
+            "different verdicts",
+        );
     }
 }

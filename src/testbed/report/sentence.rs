@@ -1,4 +1,4 @@
-//! Describes any event in a short sentence, for readers of a trace. The story has its own words.
+//! Describes any event in one short sentence, for traces and event lists. The timeline has its own wording.
 
 use std::fmt::{Debug, Display};
 
@@ -11,12 +11,12 @@ use retrial_types::TopicPartition;
 
 use super::words::{self, Naming, Places, count, partitions};
 
-/// Makes `sentence` from tables of events, one for each family. The first row whose fields match gives the words.
+/// Generates `sentence` from one table per event family. The first row whose pattern matches supplies the text.
 macro_rules! sentences {
     ($($family:pat, $event:ident: $type:ident {
         $($name:ident $({ $($field:tt)* })? $words:literal $(, $value:expr)*;)*
     })*) => {
-        /// Returns the event in words, without its machine and time.
+        /// Describes an event, without its machine and time.
         pub fn sentence(kind: &EventKind) -> String {
             match kind {
                 $($family => match $event {
@@ -31,7 +31,7 @@ sentences! {
     EventKind::Trial(event), event: TrialEvent {
         Phase { phase } "phase {}", lower(phase);
         Step { step } "step {} fires", step + 1;
-        StoodStill { what } "nothing new comes: {what}";
+        StoodStill { what } "stalled: {what}";
         NoProgress { what } "no progress: {what}";
         CutOff { client, what } "stops waiting for {client}: {what}";
         SetupFailed { client, what } "set-up error of {client}: {what}";
@@ -54,14 +54,14 @@ sentences! {
         MetadataApplied { upto } "has applied metadata up to {upto}";
     }
     EventKind::Log { partition, change }, change: LogChange {
-        Recovered { end, cut_bytes } "recovers {partition} up to {end}, {cut_bytes} bytes cut";
+        Recovered { end, cut_bytes } "recovers {partition} up to {end}, {cut_bytes} bytes truncated";
         Appended { base_offset, records, base_sequence } "appends {} at {partition}@{base_offset}, sequence {base_sequence}", count(*records as usize, "record");
         Deduplicated { base_offset, base_sequence } "recognises sequence {base_sequence}, appended at {partition}@{base_offset}";
         AppendRejected { error } "rejects an append to {partition}: {error}";
         Flushed { upto } "flushes {partition} up to {upto}";
         Replicated { base_offset, records, epoch } "has {} of epoch {epoch} at {partition}@{base_offset}", count(*records as usize, "record");
         Truncated { from, to } "truncates {partition} from {from} to {to}";
-        Restarted { offset } "begins {partition} again at {offset}";
+        Restarted { offset } "resets the log of {partition} to {offset}";
         StartMoved { offset } "{partition} starts at {offset}";
         Cleaned { upto } "compacts {partition} up to {upto}";
         Damaged { base, last, how } "{how} in the batch {partition}@{base}..{last}";
@@ -71,11 +71,11 @@ sentences! {
     EventKind::Replica { partition, change }, change: ReplicaChange {
         Leads { epoch, start } "leads {partition} in epoch {epoch} from {start} on";
         Follows { leader: Some(leader), epoch } "follows {leader} in {partition}, epoch {epoch}";
-        Follows { epoch } "follows nobody in {partition}, epoch {epoch}";
+        Follows { epoch } "has no leader to follow in {partition}, epoch {epoch}";
         HighWatermark { offset } "high watermark of {partition} is {offset}";
         Diverged { leader, epoch, end } "{partition} diverges from {leader}'s, where epoch {epoch} ends at {end}";
-        IsrChangeAsked { joining, leaving } "asks for another ISR of {partition}: {}", changes(joining, leaving);
-        IsrChangeRefused "ISR of {partition} stays as it was";
+        IsrChangeAsked { joining, leaving } "requests an ISR change of {partition}: {}", changes(joining, leaving);
+        IsrChangeRefused "the ISR change of {partition} is rejected";
         IsrConfirmed { isr, partition_epoch } "knows the ISR of {partition}: {} (epoch {partition_epoch})", set(isr);
     }
     EventKind::Partition { partition, change }, change: PartitionChange {
@@ -83,7 +83,7 @@ sentences! {
         Elected { leader, epoch, how: ElectionKind::Unclean } "{} is elected for {partition}, epoch {epoch}, uncleanly", who(leader);
         Elected { leader, epoch } "{} is elected for {partition}, epoch {epoch}", who(leader);
         IsrShrunk { isr, was } "ISR of {partition} shrinks from {} to {}", set(was), set(isr);
-        IsrGrown { isr, was } "ISR of {partition} grows from {} to {}", set(was), set(isr);
+        IsrGrown { isr, was } "ISR of {partition} expands from {} to {}", set(was), set(isr);
         ReplicasChanged { replicas } "{partition} is assigned to {}", set(replicas);
     }
     EventKind::Cluster(event), event: ClusterEvent {
@@ -99,14 +99,14 @@ sentences! {
         RebalanceStarted { reason } "rebalances {group}: {reason}";
         Loaded { generation, members } "{group} loaded in generation {generation}, {}", count(members.len(), "member");
         Generation { generation, owners } "{group} generation {generation}: {}", holders(owners);
-        Reconciling { epoch, owners, revoking } "{group} reconciles epoch {epoch}: {}; {} to give up", holders(owners), count(revoking.len(), "partition");
+        Reconciling { epoch, owners, revoking } "{group} reconciles epoch {epoch}: {}; {} to revoke", holders(owners), count(revoking.len(), "partition");
         OffsetsCommitted { client, offsets } "{group} commit by {client}: {}", reach(offsets);
         OffsetsPending { client, offsets } "{group} has offsets in an open transaction of {client}: {}", reach(offsets);
         TransactionEnded { result, offsets } "{group} has offsets of a transaction that is {result}: {}", reach(offsets);
         OffsetsRemoved { partitions: removed } "deletes the offsets of {group}: {}", partitions(removed);
         ShareLoaded { partition, start, why } "serves {group} from {partition}@{start} ({why})";
         Acquired { client, records } "locks {records} for {client}, delivery {}", records.delivery;
-        Settled { client, records, how, is_given_up: true } "gives {records} up after {client}: {how}";
+        Settled { client, records, how, is_given_up: true } "archives {records} after {client}: {how}";
         Settled { client, records, how } "unlocks {records} of {client}: {how}";
         ShareAdvanced { partition, start } "{group} has finished {partition} up to {start}";
         CommitRejected { client, error } "{group} commit by {client} rejected: {error}";
@@ -116,17 +116,17 @@ sentences! {
         Begun { producer } "{transactional_id} begins a transaction in epoch {}", producer.epoch;
         PartitionsAdded { partitions: added } "the transaction of {transactional_id} has {}", partitions(added);
         Decided { result, reason } "the transaction of {transactional_id} is {result}: {reason}";
-        MarkerRefused { partition, error } "{partition} refuses the marker of {transactional_id}: {error}";
+        MarkerRefused { partition, error } "{partition} rejects the marker of {transactional_id}: {error}";
         MarkerWritten { partition } "{partition} has the marker of {transactional_id}";
         Completed { result } "the transaction of {transactional_id} is {result} in all partitions";
-        Fenced { producer } "refuses {transactional_id} in epoch {}, which is an old one", producer.epoch;
+        Fenced { producer } "rejects {transactional_id} in the stale epoch {}", producer.epoch;
         Expired "{transactional_id} has expired";
     }
     EventKind::Client(event), event: ClientEvent {
-        EpochBumped { epoch, partitions: of } "goes on with epoch {epoch} after an error in {}", partitions(of);
+        EpochBumped { epoch, partitions: of } "bumps its epoch to {epoch} after an error in {}", partitions(of);
         BatchRetried { partition, base_sequence, attempt, error } "sends batch {base_sequence} to {partition} again ({attempt}) after {error}";
         Joined { generation, partitions: owned } "joined generation {generation}, owns {}", partitions(owned);
-        Revoked { partitions: revoked } "gives up {}", partitions(revoked);
+        Revoked { partitions: revoked } "revokes {}", partitions(revoked);
         Lost { partitions: lost } "lost {}", partitions(lost);
         LeftGroup { reason } "leaves the group: {reason}";
         WentSilent { reason } "stops its heartbeats and stays in the group: {reason}";

@@ -5,7 +5,7 @@ use retrial_checker::{Finding, Judgement, Trial, Verdict, Violation};
 use retrial_plan::{Expectation, Guarantee, Plan, RecordAt, Tolerance};
 use retrial_types::SortedSet;
 
-/// The guarantees that most readers came for, in the order of reports: losses, then duplicates.
+/// The delivery guarantees, which matter most to readers, in report order: losses, then duplicates.
 const DELIVERY: [Guarantee; 8] = [
     Guarantee::ProcessedExactlyOnce,
     Guarantee::EffectExactlyOnce,
@@ -20,7 +20,7 @@ const DELIVERY: [Guarantee; 8] = [
 /// A trial with the verdicts that reports show.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// The trial that was judged.
+    /// The checked trial.
     pub trial: Trial,
     /// Violations first, then unknowns, then the delivery guarantees that hold, then the rest.
     pub(crate) entries: Vec<Entry>,
@@ -39,7 +39,8 @@ pub(crate) struct Entry {
 }
 
 impl Report {
-    /// Judges every guarantee. This takes a good part of the time of a trial, so hunts and campaigns do without.
+    /// Checks every guarantee, not only the expected ones. This is a significant part of the cost of a trial, so hunts
+    /// and campaigns avoid it.
     pub fn new(trial: Trial) -> Self {
         let findings = retrial_checker::survey(&trial.plan, &trial.history);
         Report { entries: entries(&trial, &findings), trial }
@@ -75,7 +76,8 @@ impl Entry {
     }
 }
 
-/// Returns the verdicts that the scenario expects, and those of the findings that say something more.
+/// Returns the verdicts that the scenario has expectations for, plus the informative ones among `findings`, in report
+/// order.
 pub(super) fn entries(trial: &Trial, findings: &[Finding]) -> Vec<Entry> {
     let mut entries = Vec::new();
     for (index, judgement) in trial.judgements.iter().enumerate() {
@@ -117,8 +119,8 @@ pub(super) fn entries(trial: &Trial, findings: &[Finding]) -> Vec<Entry> {
     entries
 }
 
-/// False for what Kafka does not promise, for a repetition, and for what holds only because the scenario lacks its
-/// subject, such as a second member.
+/// False for a property that Kafka does not promise, for a verdict that repeats another, and for one that holds
+/// vacuously, such as single ownership in a group of one.
 fn is_informative(plan: &Plan, finding: &Finding, all: &[Finding]) -> bool {
     use Guarantee::*;
     let holds = matches!(finding.verdict, Verdict::Holds { .. });
@@ -158,7 +160,7 @@ fn records(verdict: &Verdict) -> SortedSet<&RecordAt> {
     violations(verdict).iter().flat_map(|violation| &violation.records).collect()
 }
 
-/// Returns the unmet judgements that every seed must meet.
+/// Returns the unmet expectations, among those that every seed must meet.
 pub(super) fn unmet(trial: &Trial) -> impl Iterator<Item = &Judgement> {
     let unmet = trial.judgements.iter().filter(|judgement| !judgement.met);
     unmet.filter(|it| tolerance(&trial.plan.expectations[it.expectation]) == Tolerance::EverySeed)

@@ -1,4 +1,4 @@
-//! Reports many scenarios over many seeds: a line for each, and the failed ones again at the end.
+//! The terminal report of a sweep: a line for each variant, then a summary that repeats the failed ones.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ pub fn sweep_line(tally: &Tally, look: &Look) -> String {
     findings.retain(|(gravity, _)| *gravity != Gravity::Holds);
     if tally.expects_nothing() {
         let result = if findings.is_empty() { "No guarantee was violated or unknown." } else { "" };
-        point(" ", &format!("It expects nothing. {result}"), look, &mut out);
+        point(" ", &format!("The scenario has no expectations. {result}"), look, &mut out);
     }
     // The expectations alone decide whether a seed passes.
     let sign =
@@ -34,7 +34,7 @@ pub fn sweep_line(tally: &Tally, look: &Look) -> String {
     look.finish(out)
 }
 
-/// Returns the delivery guarantees and the expected ones that held, each with its seeds and its basis.
+/// Lists the delivery guarantees and the expected guarantees that held, each with its seeds and what was checked.
 pub fn sweep_holds(tally: &Tally, look: &Look) -> String {
     let mut findings = tally.findings();
     findings.retain(|(gravity, _)| *gravity == Gravity::Holds);
@@ -43,7 +43,7 @@ pub fn sweep_holds(tally: &Tally, look: &Look) -> String {
     look.finish(out)
 }
 
-/// Writes a text on as many lines as it needs, with a sign before the first.
+/// Writes a wrapped list item, with a symbol before its first line.
 fn point(sign: &str, text: &str, look: &Look, out: &mut String) {
     for (index, line) in wrap(text, look.width.saturating_sub(15)).iter().enumerate() {
         let sign = if index == 0 { sign } else { " " };
@@ -51,7 +51,7 @@ fn point(sign: &str, text: &str, look: &Look, out: &mut String) {
     }
 }
 
-/// Writes reasons, each with all of its seeds and the result of the first one. `bad` is the sign of a failure.
+/// Writes reasons, each with all its seeds and the result of the first one. `bad` is the symbol for a failure.
 fn list(reasons: &[(Gravity, &Seen)], bad: &str, look: &Look, out: &mut String) {
     for (index, (gravity, seen)) in reasons.iter().enumerate() {
         let sign = match gravity {
@@ -72,7 +72,7 @@ fn list(reasons: &[(Gravity, &Seen)], bad: &str, look: &Look, out: &mut String) 
     }
 }
 
-/// Returns the summary line, and everything that failed with the command that repeats it.
+/// Returns the summary line, followed by each failure and the command that reproduces it.
 pub fn sweep_summary<'a>(
     tallies: impl Iterator<Item = (&'a Tally, &'a Origin)> + Clone,
     wall: Duration,

@@ -1,6 +1,6 @@
-//! Counts the results of one scenario and variant over many seeds.
+//! Aggregates the results of one variant of a scenario over many seeds.
 //!
-//! Trials may be added in any order and by any number of threads: the tally is the same.
+//! The result does not depend on the order in which trials are added.
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,7 +18,7 @@ use super::{as_expected, verdicts, words};
 pub struct Failure {
     pub seed: u64,
     pub digest: String,
-    /// One line per reason, with its sign.
+    /// One line per reason, starting with `✗`.
     pub lines: Vec<String>,
 }
 
@@ -45,7 +45,7 @@ pub struct Tally {
     pub variant: Option<String>,
     plan: Arc<Plan>,
     pub runs: usize,
-    /// Number of seeds that failed by themselves, whatever the result of the others.
+    /// The number of seeds that failed individually; unmet rates do not count here.
     pub failed: usize,
     pub stuck: usize,
     pub crashed: usize,
@@ -62,7 +62,7 @@ pub struct Tally {
     pub(super) unknown: usize,
     pub difference: Option<Difference>,
     pub virtual_time: Duration,
-    /// Real time from the first to the last of its runs; set by the caller.
+    /// The wall-clock time of its runs; set by the caller.
     pub wall: Duration,
 }
 
@@ -117,7 +117,7 @@ impl Tally {
         }
     }
 
-    /// True if the scenario has no expectations, so that a run can neither pass nor fail by its result.
+    /// True if the scenario has no expectations, so that no verdict can fail it.
     pub fn expects_nothing(&self) -> bool {
         self.plan.expectations.is_empty()
     }
@@ -147,7 +147,8 @@ impl Tally {
         }
     }
 
-    /// Returns expectations that need not hold on every seed: what, how often met, and whether that suffices.
+    /// Returns the expectations that need not hold on every seed. Each has a description with its rate, the result of
+    /// the first unmet seed if the rate is too low, and whether the rate suffices.
     pub fn rates(&self) -> Vec<(String, String, bool)> {
         let mut rates = Vec::new();
         for (index, count) in &self.counts {

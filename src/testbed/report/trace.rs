@@ -1,8 +1,8 @@
-//! Writes and reads traces: all events of a trial, to be read and to be replayed.
+//! Writes and reads trace files, which hold every event of a trial for inspection and replay.
 //!
-//! A recording is JSON lines: a header with the plan, the seed and the digest, then one line per event. The header is
-//! enough to run the trial again; the lines show where a repetition differs. One file may hold several recordings, one
-//! after the other.
+//! A recording is JSON lines: a header with the plan, the seed and the digest, then one line per event. The header
+//! suffices to rerun the trial; the events show where a repetition differs. A file may hold several recordings in a
+//! row.
 
 use std::{fmt, sync::Arc};
 
@@ -36,7 +36,7 @@ pub struct Recording {
     lines: Vec<String>,
 }
 
-/// An event, with the data that a reader needs first.
+/// An event, with the most readable fields first.
 #[derive(Serialize)]
 struct Line<'a> {
     e: u32,
@@ -49,10 +49,10 @@ struct Line<'a> {
     kind: &'a retrial_history::EventKind,
 }
 
-/// The error of a file that is no trace, or a damaged one.
+/// The file is not a trace, or is damaged.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BadTrace {
-    /// From 1.
+    /// The line number, starting at 1.
     pub line: usize,
     pub what: String,
 }
@@ -100,13 +100,13 @@ fn line(event: &Event) -> String {
     serde_json::to_string(&line).expect("an event serialises")
 }
 
-/// Returns the recordings of a trace file. The plan of a header is checked as a scenario file is, so every result can
+/// Parses a trace file. The plan in each header is validated like a scenario file, so every returned recording can be
 /// run.
 pub fn read_trace(bytes: &[u8]) -> Result<Vec<Recording>, BadTrace> {
     let text = std::str::from_utf8(bytes).map_err(|error| {
         let before = &bytes[..error.valid_up_to()];
         let line = before.iter().filter(|byte| **byte == b'\n').count() + 1;
-        BadTrace { line, what: "no trace: the file is not UTF-8 from here on".to_owned() }
+        BadTrace { line, what: "not a trace: invalid UTF-8".to_owned() }
     })?;
     let mut lines = text.lines().enumerate().peekable();
     let mut recordings = Vec::new();
@@ -114,7 +114,7 @@ pub fn read_trace(bytes: &[u8]) -> Result<Vec<Recording>, BadTrace> {
         let line = index + 1;
         let mut recording: Recording = serde_json::from_str(text).map_err(|error| BadTrace {
             line,
-            what: format!("no header of a trace that `run --trace` writes: {}", told(&error)),
+            what: format!("not the header of a trace written by `run --trace`: {}", told(&error)),
         })?;
         if recording.version != VERSION {
             let version = recording.version;
@@ -130,14 +130,14 @@ pub fn read_trace(bytes: &[u8]) -> Result<Vec<Recording>, BadTrace> {
         for (index, event) in lines.by_ref().take(recording.events) {
             serde_json::from_str::<IgnoredAny>(event).map_err(|error| BadTrace {
                 line: index + 1,
-                what: format!("no event: {}", told(&error)),
+                what: format!("not an event: {}", told(&error)),
             })?;
             recording.lines.push(event.to_owned());
         }
         let have = recording.lines.len();
         let want = recording.events;
         if have < want {
-            let what = format!("the trace is cut off: {have} of {want} events");
+            let what = format!("the trace is truncated: {have} of {want} events");
             return Err(BadTrace { line, what });
         }
         recordings.push(recording);
@@ -159,7 +159,7 @@ fn told(error: &serde_json::Error) -> String {
 }
 
 impl Recording {
-    /// Returns the difference between the recording and the repeated trial in words; `None` if they are equal.
+    /// Describes how a repeated trial differs from the recording; `None` if their digests are equal.
     pub fn difference(&self, again: &Trial) -> Option<String> {
         let digest = again.digest();
         if self.digest == digest {

@@ -9,21 +9,21 @@ use super::look::{Tone, pad, width_of, wrap};
 use super::survey::{Entry, Report, entries, names, tolerance, unmet};
 use super::{Look, advice::advice, finding, words};
 
-/// Largest number of links shown of one chain.
+/// The maximum number of events shown from one chain of evidence.
 const LINKS: usize = 12;
 
-/// True if a trial met everything that every seed must meet.
+/// True if a trial finished, fired every step, and met all expectations that apply to every seed.
 pub fn as_expected(trial: &Trial) -> bool {
     trial.end == TrialEnd::Finished && trial.unfired.is_empty() && unmet(trial).next().is_none()
 }
 
-/// Returns the finding and the verdicts of a trial with their evidence; the text ends in a line end.
+/// Renders the summary sentence and the verdicts of a trial with their evidence. The text ends with a newline.
 pub(super) fn verdicts(report: &Report, look: &Look) -> String {
     let finding = Tone::Strong.paint(&below(&finding(report).join(" "), 4, look));
     format!("    {finding}\n\n{}", list(&report.trial, &report.entries, look))
 }
 
-/// Returns only the verdicts that the scenario expects, without judging the other guarantees.
+/// Renders only the verdicts that the scenario has expectations for, without checking other guarantees.
 pub fn expectations(trial: &Trial, look: &Look) -> String {
     list(trial, &entries(trial, &[]), look)
 }
@@ -79,7 +79,7 @@ fn shares_reason(trial: &Trial, entry: &Entry, other: &Entry) -> bool {
     entry.is_unknown() && other.actual == entry.actual && other.judgement(trial).is_none()
 }
 
-/// The list of verdicts while it is written.
+/// The verdict list under construction.
 struct List<'a> {
     trial: &'a Trial,
     look: &'a Look,
@@ -115,7 +115,7 @@ impl<'a> List<'a> {
         }
     }
 
-    /// Writes a verdict without an expectation. It leaves out the evidence of a cause that an earlier one has shown.
+    /// Writes a verdict without an expectation. Evidence is omitted for a cause that has already been shown.
     fn surveyed(&mut self, entry: &'a Entry) {
         let mut text = without_end(self.trial, &entry.actual);
         let sign = match entry.verdict {
@@ -143,7 +143,7 @@ impl<'a> List<'a> {
     /// Writes `✓ processed-at-least-once  billing  violated, as expected: orders-0@2`.
     fn headline(&mut self, sign: &str, (what, of): &(String, String), text: &str) {
         let head = format!("{}  {}", pad(what, self.widths.0), pad(of, self.widths.1));
-        // The result follows the subject if there is room to read it, or else stands below.
+        // The result follows the subject if there is room, and goes on the next line otherwise.
         let indent = 6 + width_of(&head) + 2;
         if indent + 30 <= self.look.width {
             self.out.push_str(&format!("    {sign} {head}  {}\n", below(text, indent, self.look)));
@@ -180,8 +180,8 @@ impl<'a> List<'a> {
     }
 }
 
-/// Returns a variant in a few lines: its name filled to `width` columns, a sign per expectation, the violated and the
-/// unknown guarantees, and the file's text. A variant that failed also shows all evidence.
+/// Summarises a variant: its name padded to `width` columns, a symbol per expectation, the violated and unknown
+/// guarantees, and its description. A variant that failed also shows all evidence.
 pub fn variant_line(report: &Report, say: Option<&str>, width: usize, look: &Look) -> String {
     let trial = &report.trial;
     let id = trial.variant.as_deref().unwrap_or("base");
@@ -213,7 +213,8 @@ pub fn variant_line(report: &Report, say: Option<&str>, width: usize, look: &Loo
     out
 }
 
-/// Returns a note for each violation that the scenario is about, and the names of all else that does not hold.
+/// Returns a note for each violation that the scenario is about, and lists the other violated or unknown guarantees by
+/// name.
 fn not_holding(report: &Report) -> Vec<String> {
     let Report { trial, entries } = report;
     let violated = entries.iter().filter(|entry| !entry.violations().is_empty());
@@ -238,7 +239,7 @@ fn say(expectation: &Expectation) -> Option<&str> {
 
 fn sign(judgement: &Judgement, expectation: &Expectation) -> String {
     match (&judgement.verdict, judgement.met) {
-        // A broken guarantee is no good news, even where the scenario shows just that.
+        // A violation is never shown in green, even if the scenario expects it.
         (Some(Verdict::Violated { .. }), true) => Tone::Doubt.paint("✓"),
         (_, true) => Tone::Good.paint("✓"),
         (Some(Verdict::Unknown { .. }), false) => Tone::Doubt.paint("?"),
@@ -247,12 +248,12 @@ fn sign(judgement: &Judgement, expectation: &Expectation) -> String {
     }
 }
 
-/// Returns a text on as many lines as it needs, all but the first with this indent.
+/// Wraps a text, indenting every line but the first.
 fn below(text: &str, indent: usize, look: &Look) -> String {
     wrap(text, look.width.saturating_sub(indent).min(88)).join(&format!("\n{:indent$}", ""))
 }
 
-/// Returns the result next to the expected one.
+/// Describes the actual result in relation to the expected one.
 pub(super) fn outcome(trial: &Trial, judgement: &Judgement) -> String {
     let expectation = &trial.plan.expectations[judgement.expectation];
     let actual: &str = &without_end(trial, &judgement.actual);
@@ -272,7 +273,7 @@ pub(super) fn outcome(trial: &Trial, judgement: &Judgement) -> String {
             let mut text =
                 format!("expected {}, {}", words::expected(expectation), but(expectation, actual));
             if tolerance(expectation) != Tolerance::EverySeed {
-                text.push_str(" (need not be on every seed)");
+                text.push_str(" (not required on every seed)");
             }
             text
         }
@@ -304,7 +305,7 @@ pub(super) fn by_cause(violations: &[Violation]) -> IndexMap<Cause, Vec<&Violati
     causes
 }
 
-/// Writes the numbered events of a chain, with the event's id at the right.
+/// Writes a chain of evidence as a numbered list, with event ids on the right.
 fn chain(why: &[Evidence], history: &History, look: &Look, out: &mut String) {
     let room = look.width.saturating_sub(30).min(72);
     for (number, link) in (1..).zip(why.iter().take(LINKS)) {
@@ -348,7 +349,7 @@ pub(super) fn end(trial: &Trial) -> Option<String> {
         TrialEnd::Crashed { node, message } => Some(format!("BUG: {node} panicked: {message}")),
         TrialEnd::Broken(Broken { invariant, what, more, .. }) => {
             let more = if *more > 0 { format!(" (and {more} more)") } else { String::new() };
-            Some(format!("BUG: invariant {invariant} broke: {what}{more}"))
+            Some(format!("BUG: invariant {invariant} was violated: {what}{more}"))
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Puts times, places and actions into words, the same in every part of a report.
+//! Formats times, counts, offsets and expectations, consistently for all reports.
 
 use retrial_history::{Loss, OffsetReach};
 use retrial_model::MachineState;
@@ -38,7 +38,7 @@ pub(super) fn thousands(number: usize) -> String {
     text
 }
 
-/// Returns `up`, `paused`, `down`, or `ended` after an orderly stop.
+/// Returns `up`, `paused`, `down`, or `ended` after a graceful stop.
 pub(super) fn state(state: MachineState) -> &'static str {
     match state {
         MachineState::Up => "up",
@@ -48,7 +48,7 @@ pub(super) fn state(state: MachineState) -> &'static str {
     }
 }
 
-/// The form of offsets, with or without their partition.
+/// Whether offsets are written with their partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Naming {
     Full,
@@ -56,11 +56,11 @@ pub(super) enum Naming {
     OffsetsOnly,
 }
 
-/// Offsets by partition, in the order in which they came.
+/// Offsets by partition, in insertion order.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Places(SortedMap<TopicPartition, Vec<i64>>);
 
-/// More partitions than this are counted, not named.
+/// Partitions beyond this number are counted instead of named.
 const NAMED_PARTITIONS: usize = 4;
 
 impl Places {
@@ -95,7 +95,7 @@ impl Places {
     }
 }
 
-/// Returns `0..4, 7`: runs of rising offsets, at most four of them.
+/// Returns `0..4, 7`: at most four runs of consecutive offsets.
 pub(super) fn ranges(offsets: &[i64], separator: &str) -> String {
     const RUNS: usize = 4;
     let mut runs: Vec<(i64, i64)> = Vec::new();
@@ -117,7 +117,7 @@ pub(super) fn ranges(offsets: &[i64], separator: &str) -> String {
     parts.join(separator)
 }
 
-/// Returns `orders-0@3..7`: from an offset to the one before `end`.
+/// Returns `orders-0@3..7` for the offsets `from..end`. The printed range is inclusive.
 pub(super) fn span(partition: &TopicPartition, from: Offset, end: Offset) -> String {
     match end - from {
         1 => format!("{partition}@{from}"),
@@ -207,7 +207,7 @@ pub(super) fn expected(expectation: &Expectation) -> String {
     }
 }
 
-/// Returns a step's id, or its place in the file.
+/// Returns a step's id, or else its position in the file: `#3`.
 pub(super) fn step_name(step: &Step, index: usize) -> String {
     step.id.clone().unwrap_or_else(|| format!("#{}", index + 1))
 }

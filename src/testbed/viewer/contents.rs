@@ -1,9 +1,9 @@
-//! The first page of a book: its lessons in their order.
+//! The index page of `retrial book`: the lessons in order.
 
 use super::language::Catalogue;
 use super::page::{Link, escaped, links};
 
-/// A lesson in the list of contents.
+/// A lesson in the table of contents.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs)]
 pub struct Entry<'a> {
@@ -13,7 +13,7 @@ pub struct Entry<'a> {
     pub file: &'a str,
 }
 
-/// Returns the page as an HTML file. `beside` leads to the same book in another language.
+/// Renders the index page. `beside` links to the book in other languages.
 pub fn contents(entries: &[Entry], beside: &[Link], language: Option<&Catalogue>) -> String {
     let mut items = String::new();
     for entry in entries {
@@ -26,9 +26,9 @@ pub fn contents(entries: &[Entry], beside: &[Link], language: Option<&Catalogue>
     format!(
         include_str!("page/contents.html"),
         lang = language.map_or("en", |language| language.code),
-        title = said("Kafka's delivery guarantees, played", language),
+        title = said("Kafka's delivery guarantees, demonstrated", language),
         about = said(
-            "Each lesson is the record of a simulated Kafka cluster. Change a setting on a page of \
+            "Each lesson is a recording of a simulated Kafka cluster. Change a setting with \
              `retrial play`, and see what happens.",
             language
         ),
@@ -38,7 +38,7 @@ pub fn contents(entries: &[Entry], beside: &[Link], language: Option<&Catalogue>
     )
 }
 
-/// Returns the text in the page's language, for HTML.
+/// Translates the text and escapes it for HTML.
 fn said(text: &str, language: Option<&Catalogue>) -> String {
     escaped(&language.map_or(text.to_owned(), |language| language.say(text)))
 }

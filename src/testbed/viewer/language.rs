@@ -1,7 +1,8 @@
-//! Says a page's texts in another language.
+//! Translates the texts of a page.
 //!
-//! The program makes sentences in English, from patterns like `polls {}`. A catalogue has the same patterns in another
-//! language. So no code that makes sentences needs to know of languages, and a pattern that is missing shows in English.
+//! Reports are generated in English from format strings such as `polls {}`. A catalogue matches the finished text
+//! against the same patterns and substitutes their translations. The code that generates text therefore needs no
+//! knowledge of languages, and a text without a pattern stays in English.
 
 use std::collections::{BTreeSet, HashMap};
 use std::{cell::RefCell, cmp::Reverse};
@@ -13,7 +14,7 @@ use toml::Table;
 /// The page's own texts and sentences in Chinese.
 const CHINESE: &str = include_str!("chinese.toml");
 
-/// A translated sentence with one of these words has a part that is not translated.
+/// A translation that still contains one of these words is incomplete.
 const ENGLISH: [&str; 7] = ["the", "is", "was", "it", "had", "and", "not"];
 
 /// The texts of a page in another language.
@@ -21,18 +22,18 @@ const ENGLISH: [&str; 7] = ["the", "is", "was", "it", "had", "and", "not"];
 pub struct Catalogue {
     /// For the page's `lang` attribute.
     pub code: &'static str,
-    /// The texts of the page's program, which looks them up by itself.
+    /// The texts of the page's scripts, which look them up themselves.
     pub(super) page: Map<String, Value>,
-    /// Texts without places.
+    /// Texts without placeholders.
     whole: HashMap<String, String>,
-    /// Those of sentences around others come first, then longer ones, because they fit less.
+    /// In matching order: the wrapping patterns first, then the others from the longest (most specific) down.
     patterns: Vec<Pattern>,
     missing: RefCell<BTreeSet<String>>,
 }
 
 #[derive(Debug)]
 struct Pattern {
-    /// The texts around the places, one more than there are places.
+    /// The literal texts around the placeholders; one more than there are placeholders.
     pieces: Vec<String>,
     said: String,
 }
@@ -44,7 +45,7 @@ struct File {
     sentences: Table,
 }
 
-/// The texts of lessons, as `chinese.toml` beside them has them.
+/// The texts of lessons, from the `chinese.toml` in their directory.
 #[derive(Deserialize)]
 struct Texts {
     text: Vec<Text>,
@@ -57,7 +58,7 @@ struct Text {
 }
 
 impl Catalogue {
-    /// Returns the Chinese of the sentences that reports generate.
+    /// Returns the built-in Chinese catalogue of the sentences that reports generate.
     pub fn chinese() -> Self {
         let File { page, around, sentences } =
             toml::from_str(CHINESE).expect("the file is a part of the program");
@@ -83,7 +84,7 @@ impl Catalogue {
         catalogue
     }
 
-    /// Adds the texts of a file of lessons. Its error is a text.
+    /// Adds the lesson texts from a TOML document. Fails with the parser's message.
     pub fn add(&mut self, file: &str) -> Result<(), String> {
         let Texts { text } = toml::from_str(file).map_err(|error| error.to_string())?;
         let texts = text.into_iter().map(|text| (plain(&text.en), text.zh.trim().to_owned()));
@@ -91,12 +92,12 @@ impl Catalogue {
         Ok(())
     }
 
-    /// Returns the texts that were asked for and are not in the catalogue.
+    /// Returns the texts that were looked up and have no complete translation.
     pub fn missing(&self) -> Vec<String> {
         self.missing.borrow().iter().cloned().collect()
     }
 
-    /// Returns the text in this language, or as it is.
+    /// Translates the text, or returns it unchanged.
     pub(super) fn say(&self, text: &str) -> String {
         let text = plain(text);
         let said = self.find(&text).or_else(|| self.list(&text));
@@ -114,14 +115,14 @@ impl Catalogue {
         if let Some(said) = self.whole.get(text) {
             return Some(said.clone());
         }
-        // A name is no sentence.
+        // A single word is a name, which no pattern should match.
         if !text.contains(' ') {
             return None;
         }
         self.patterns.iter().find_map(|pattern| {
             let first = &pattern.pieces[0];
             let last = &pattern.pieces[pattern.pieces.len() - 1];
-            // Most patterns are out of question at one look.
+            // A cheap check that rules out most patterns.
             if !text.starts_with(first.as_str()) || !text.ends_with(last.as_str()) {
                 return None;
             }
@@ -131,7 +132,7 @@ impl Catalogue {
         })
     }
 
-    /// Returns a list whose parts are sentences or names; `None` if there is any other part.
+    /// Translates a comma-separated list of sentences and names; `None` if any item is neither.
     fn list(&self, text: &str) -> Option<String> {
         let parts = text.split(", ").map(|part| {
             let is_name = is_name(part) || !part.contains(' ');
@@ -141,7 +142,7 @@ impl Catalogue {
         (parts.len() > 1).then(|| parts.join("，"))
     }
 
-    /// Returns a part of a sentence. It may be a list, or a name that is the same in all languages.
+    /// Translates the text of a placeholder, which may be a list or a name that needs no translation.
     fn part(&self, text: &str) -> String {
         if let Some(said) = self.find(text) {
             return said;
@@ -151,7 +152,7 @@ impl Catalogue {
     }
 }
 
-/// True for places like `billing/1` or `orders-0 → 5`, which are the same in all languages: no word has letters alone.
+/// True for texts such as `billing/1` or `orders-0 → 5`, which need no translation: no word consists only of letters.
 fn is_name(text: &str) -> bool {
     !text.split(' ').any(|word| !word.is_empty() && word.chars().all(char::is_alphabetic))
 }
@@ -161,7 +162,8 @@ fn plain(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Returns the texts between the pieces, if the whole text fits. No place is empty.
+/// Matches the text against a pattern, and returns the texts of its placeholders. A placeholder never matches an empty
+/// text.
 fn fit<'t>(pieces: &[String], text: &'t str) -> Option<Vec<&'t str>> {
     let (first, rest) = pieces.split_first()?;
     let text = text.strip_prefix(first.as_str())?;
@@ -169,7 +171,7 @@ fn fit<'t>(pieces: &[String], text: &'t str) -> Option<Vec<&'t str>> {
     if rest.len() == 1 && next.is_empty() {
         return (!text.is_empty()).then(|| vec![text]);
     }
-    // No place is empty, so the next piece is behind the first letter.
+    // A placeholder is never empty, so the search starts after the first character.
     let mut from = text.chars().next().map_or(1, char::len_utf8);
     while let Some(at) = text.get(from..).and_then(|later| later.find(next.as_str())) {
         let (place, after) = text.split_at(from + at);
@@ -185,7 +187,7 @@ fn fit<'t>(pieces: &[String], text: &'t str) -> Option<Vec<&'t str>> {
     None
 }
 
-/// Puts the places into a pattern: `{}` is the next one, `{1}` the second.
+/// Fills the placeholders of a translation: `{}` is the next value, `{1}` the second.
 fn fill(pattern: &str, places: &[String]) -> String {
     let mut out = String::new();
     let mut rest = pattern;

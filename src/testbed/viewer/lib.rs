@@ -1,23 +1,30 @@
-//! Shows trials in a browser: one HTML file that needs no network.
+//! Renders trials as a single, self-contained HTML file that needs no network.
 //!
-//! The program of the page only draws. `run` gives it everything that it shows: the tables and the story that the terminal
-//! shows too, in the page's language.
+//! The page's scripts only draw. Everything that they show is computed in Rust: the same tables and timeline as in the
+//! terminal, already translated.
 //!
-//! | file in `page/` | does |
+//! | module | contents |
 //! |---|---|
-//! | `data.mjs` | has what the page shows, and its own texts in its language |
-//! | `run.mjs` | finds the present rows of the tables |
-//! | `scenes.mjs` | shows a moment: large tables, one sentence, and the way to the next |
-//! | `tables.mjs` | draws partitions: copies of the log, and groups that read it |
-//! | `time.mjs` | makes the scale of time, in which quiet times are short |
-//! | `timeline.mjs` | draws machines, the story, messages and faults |
-//! | `verdicts.mjs` | states the finding, and lists the verdicts with their evidence |
-//! | `app.mjs` | puts the page together, and moves through time |
-//! | `play.mjs` | asks `retrial play` for a run, and shows its page |
-//! | `editor.mjs` | is the page of `retrial play`: a scenario's text beside such a run |
-//! | `game.mjs` | is the page of a game: its settings as fields beside such a run |
+//! | `run` | converts one trial to the JSON that the scripts read |
+//! | `page` | bundles that data, the scripts and the style sheet into one file |
+//! | `contents` | the index page of `retrial book` |
+//! | `language` | translation by pattern matching, with `chinese.toml` |
 //!
-//! `libraries/` has d3, which draws and zooms, and preact with htm, which writes the page's elements.
+//! | script in `page/` | contents |
+//! |---|---|
+//! | `data.mjs` | the embedded data, and the translation of the scripts' own texts |
+//! | `run.mjs` | the rows of the tables after a given event |
+//! | `scenes.mjs` | one key moment: large tables, a caption, and navigation |
+//! | `tables.mjs` | partitions: their replicas, and the groups that read them |
+//! | `time.mjs` | the time axis, which compresses idle periods |
+//! | `timeline.mjs` | machines, events, messages and faults on a canvas |
+//! | `verdicts.mjs` | the summary, and the verdicts with their evidence |
+//! | `app.mjs` | assembles the page, and tracks the current event |
+//! | `play.mjs` | requests a run from `retrial play`, and shows its page |
+//! | `editor.mjs` | the page of `retrial play`: a scenario's text next to its run |
+//! | `game.mjs` | the page of a game: its settings as form fields next to its run |
+//!
+//! `libraries/` contains vendored copies of d3 (scales and zooming) and of preact with htm (components).
 
 mod contents;
 mod language;

@@ -1,4 +1,4 @@
-//! Puts the data and the program of a page into one file.
+//! Bundles the data, the scripts and the style sheet of a page into one HTML file.
 
 use retrial_report::Origin;
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::run::Shown;
 use super::{language::Catalogue, run};
 
-/// The program's modules, by the names with which they import each other.
+/// The JavaScript modules, under the names by which they import each other.
 const MODULES: [(&str, &str); 9] = [
     ("preact", include_str!("libraries/preact.mjs")),
     ("data", include_str!("page/data.mjs")),
@@ -19,7 +19,7 @@ const MODULES: [(&str, &str); 9] = [
     ("app", include_str!("page/app.mjs")),
 ];
 
-/// The texts of a page that belong to all its trials.
+/// The parts of a page that all its trials share.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs)]
 pub struct Page<'a> {
@@ -29,7 +29,7 @@ pub struct Page<'a> {
     pub origin: &'a Origin,
     /// Asked before the run is shown.
     pub question: Option<Question<'a>>,
-    /// True if the scenario is one for `retrial play`.
+    /// True if the scenario is a game for `retrial play`.
     pub is_game: bool,
     /// Links above the title.
     pub links: &'a [Link<'a>],
@@ -37,7 +37,7 @@ pub struct Page<'a> {
     pub language: Option<&'a Catalogue>,
 }
 
-/// A question about the result, with the number of the right answer, from 1.
+/// A question about the result. `answer` is the number of the correct option, starting at 1.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs)]
 pub struct Question<'a> {
@@ -52,7 +52,7 @@ pub struct Question<'a> {
 pub struct Link<'a> {
     pub text: &'a str,
     pub address: &'a str,
-    /// True if the page leads there at its end.
+    /// True if the last scene offers this link as the next page.
     pub is_next: bool,
 }
 
@@ -106,7 +106,7 @@ fn playing(start: &Value, app: &str) -> String {
     document("en", "retrial play", "", &start.to_string(), "", &modules)
 }
 
-/// Puts a page together. `data` is JSON; `modules` are programs, of which `app` starts.
+/// Assembles a page. `data` is JSON; of the JavaScript `modules`, `app` is the entry point.
 fn document(
     lang: &str,
     title: &str,
@@ -124,7 +124,8 @@ fn document(
         top = top,
         title = escaped(title),
         style = include_str!("page/style.css"),
-        // `<` occurs only in texts, where this means the same. No text can end the element then.
+        // In JSON, `<` occurs only in strings, where this escape is equivalent. It keeps a string from closing the
+        // script element.
         data = data.replace('<', "\\u003c"),
         d3 = d3,
         modules = modules.collect::<String>(),
@@ -132,7 +133,7 @@ fn document(
     )
 }
 
-/// Returns links in a row; nothing without links.
+/// Renders a row of links; empty if there are none.
 pub(super) fn links(links: &[Link]) -> String {
     if links.is_empty() {
         return String::new();

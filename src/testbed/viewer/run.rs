@@ -1,4 +1,4 @@
-//! Gives the page of a run its data: tables and story as the terminal shows them, in the page's language.
+//! Converts one trial to the data of an HTML page: the same tables and timeline as in the terminal, translated.
 
 use retrial_checker::Trial;
 use retrial_history::{Event, FaultKind, Loss, MachineEvent, Message, NodeName, Phase, TrialEvent};
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 /// The number of partitions that fit on one screen.
 const TABLES: usize = 9;
-/// The testbed itself, which is no machine of the cluster.
+/// The node name of the testbed itself, which gets no lane.
 const TRIAL: &str = "trial";
 
 /// One trial of a page.
@@ -18,12 +18,12 @@ const TRIAL: &str = "trial";
 #[allow(missing_docs)]
 pub struct Shown<'a> {
     pub report: &'a Report,
-    /// The text of the trial's variant.
+    /// The description of the trial's variant.
     pub about: Option<&'a str>,
     pub messages: &'a [Message],
 }
 
-/// Returns the data of one run as JSON. `say` says a text in the page's language.
+/// Returns the data of one run as JSON. `say` translates a text.
 pub(super) fn data(shown: &Shown, origin: &Origin, say: &dyn Fn(&str) -> String) -> Value {
     let Shown { report, about, messages } = *shown;
     let trial = &report.trial;
@@ -74,10 +74,10 @@ pub(super) fn data(shown: &Shown, origin: &Origin, say: &dyn Fn(&str) -> String)
     })
 }
 
-/// The keys of texts for people in the lines of a run.
+/// The keys in a run's JSON lines whose values are prose.
 const SAID: [&str; 7] = ["says", "what", "action", "actual", "expected", "bug", "remedy"];
 
-/// Says the texts inside in another language.
+/// Translates the prose in a JSON value, recursively.
 fn translate(value: &mut Value, say: &dyn Fn(&str) -> String) {
     match value {
         Value::Array(list) => list.iter_mut().for_each(|one| translate(one, say)),
@@ -93,7 +93,7 @@ fn translate(value: &mut Value, say: &dyn Fn(&str) -> String) {
     }
 }
 
-/// Returns the machines in the order of their lines: controllers and brokers, then clients in the order of their start.
+/// Returns the machines in lane order: controllers, brokers, then clients in the order in which they started.
 fn lanes(trial: &Trial) -> Vec<NodeName> {
     let mut lanes: Vec<NodeName> = Vec::new();
     for event in &trial.history.events {
@@ -109,7 +109,7 @@ fn lanes(trial: &Trial) -> Vec<NodeName> {
     lanes
 }
 
-/// Returns the place of a machine's line; `None` for the trial itself.
+/// Returns the index of a machine's lane; `None` for the testbed itself.
 fn lane(lanes: &[NodeName], node: &str) -> Option<usize> {
     lanes.iter().position(|lane| **lane == *node)
 }
@@ -119,7 +119,7 @@ fn is_numbered(name: &str, letter: char) -> bool {
     name.strip_prefix(letter).is_some_and(|rest| rest.parse::<u32>().is_ok())
 }
 
-/// Returns what the cells say, by their letters.
+/// Returns the legend: the meaning of each cell letter that occurs.
 fn meanings(picture: &Picture, say: &dyn Fn(&str) -> String) -> Value {
     let rows = picture.changes.iter().flat_map(|change| &change.now.cells);
     let mut found = serde_json::Map::new();
@@ -150,19 +150,19 @@ fn change(change: &Change, say: &dyn Fn(&str) -> String) -> Value {
     json!([event, table, row, cells, say(&now.note), now.is_up, now.committed])
 }
 
-/// A time in which a machine was down or paused, or another fault lasted.
+/// An interval in which a machine was down or paused, or another fault was active.
 struct Trouble {
-    /// `None` if it was not one machine's.
+    /// `None` if the fault affects no single machine.
     node: Option<NodeName>,
     kind: &'static str,
-    /// The fault in words, by which its end is found.
+    /// The description of the fault, by which its healing is matched.
     what: String,
     from: u64,
     until: u64,
 }
 
 impl Trouble {
-    /// Returns a trouble that begins with the event.
+    /// Returns an interval that begins at the event.
     fn new(event: &Event, kind: &'static str, what: &str) -> Self {
         Trouble {
             node: (*event.node != *TRIAL).then(|| event.node.clone()),
@@ -184,7 +184,7 @@ impl Trouble {
     }
 }
 
-/// Moves the troubles that end now from `open` to `over`.
+/// Moves the intervals that end at `at` from `open` to `over`.
 fn end(
     open: &mut Vec<Trouble>,
     over: &mut Vec<Trouble>,

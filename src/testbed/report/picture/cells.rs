@@ -1,8 +1,8 @@
-//! Lists what a cell may show.
+//! The states that a table cell can show.
 
 use retrial_history::TransactionResult;
 
-/// The content of a row at one offset, or at one record of a producer.
+/// The state of one offset in a row, or of one record of a producer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Cell {
     /// Nothing yet.
@@ -13,40 +13,40 @@ pub enum Cell {
     Committed,
     /// In the log, but not committed yet.
     Written,
-    /// In the log, and another record than in other copies.
+    /// In the log, but other replicas have a different record here.
     Differing,
     /// In a transaction that has not ended.
     Open,
     /// In an aborted transaction.
     Aborted,
-    /// The end of a transaction. Consumers never get it.
+    /// A transaction marker, which is never delivered to applications.
     Marker(TransactionResult),
-    /// The record's own number or key, which is the text of its column.
+    /// The record's number or key; the text is in the row's head.
     Name,
-    /// The same for a record that is there twice, or after a later one.
+    /// The same for a record that is duplicated or out of order.
     Late,
     /// Acknowledged to its producer.
     Acked,
-    /// Acknowledged, and not in the log of the leader any more.
+    /// Acknowledged, but no longer in the leader's log.
     Lost,
-    /// `send()` was called, and there is no answer yet.
+    /// `send()` was called and has not completed.
     Sent,
-    /// The producer gave it up, or never sent it.
+    /// The send failed, or the producer exited before sending it.
     Failed,
-    /// Not for this group, which began later or gets only committed records.
+    /// Not expected by this group, which started later or reads only committed records.
     Other,
     /// Delivered to a member, and not processed yet.
     Delivered,
-    /// Processed so many times.
+    /// Processed this many times.
     Times(u8),
     /// Processed, although its transaction was aborted.
     Unwanted,
-    /// The group passed it without processing it.
+    /// The group moved past it without processing it.
     Missed,
 }
 
 impl Cell {
-    /// Returns the letter by which the page of a run knows it.
+    /// Returns the letter that encodes the cell in the data of an HTML page.
     pub fn letter(self) -> char {
         match self {
             Cell::Empty => ' ',
@@ -72,7 +72,7 @@ impl Cell {
         }
     }
 
-    /// Returns the sign of the terminal, the same as in the table at the end of a run.
+    /// Returns the symbol in the terminal, the same as in the tables at the end of a report.
     pub(crate) fn sign(self) -> String {
         let sign = match self {
             Cell::Empty | Cell::Deleted | Cell::Other => "·",
@@ -93,21 +93,21 @@ impl Cell {
         sign.to_owned()
     }
 
-    /// Returns what the cell says, where its sign does not say it; empty for the others.
+    /// Returns the legend text; empty if the symbol is self-explanatory.
     pub fn meaning(self) -> &'static str {
         match self {
             Cell::Empty | Cell::Committed | Cell::Acked | Cell::Other | Cell::Name => "",
             Cell::Times(0 | 1) => "",
             Cell::Deleted => "deleted",
             Cell::Written => "not committed yet",
-            Cell::Differing => "not the same in all copies",
+            Cell::Differing => "differs between replicas",
             Cell::Open => "in an open transaction",
             Cell::Aborted => "aborted",
             Cell::Marker(TransactionResult::Commit) => "commits a transaction",
             Cell::Marker(TransactionResult::Abort) => "aborts a transaction",
-            Cell::Late => "there twice, or after a later one",
+            Cell::Late => "duplicated or out of order",
             Cell::Lost => "acknowledged, and lost",
-            Cell::Sent => "sent, not answered yet",
+            Cell::Sent => "sent, no response yet",
             Cell::Failed => "never acknowledged",
             Cell::Delivered => "delivered, not processed yet",
             Cell::Times(_) => "processed more than once",

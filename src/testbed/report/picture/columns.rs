@@ -1,16 +1,16 @@
 //! Chooses the offsets that a table shows: all of a short log, and of a long one those where something changes.
 
-/// A log of at most so many offsets is shown whole.
+/// A log with at most this many offsets is shown in full.
 const SHORT: i64 = 26;
-/// A table has at most so many columns.
+/// The maximum number of offsets in a table.
 const MOST: usize = 26;
-/// The numbers of offsets on either side of a change, if there is room for them.
+/// How many offsets to show on either side of a change; the first value that fits is used.
 const AROUND: [i64; 5] = [6, 4, 3, 2, 1];
-/// The last offsets are always shown.
+/// This many offsets at the end are always shown.
 const LAST: usize = 2;
 
-/// Returns the columns from 0 to before `end`; `None` stands for a gap. `points` are offsets at which something happens,
-/// and `looks` tells how an offset looks at the end.
+/// Chooses the columns from `0..end`; `None` marks a gap. `points` are offsets of interest, and `looks` returns the
+/// final appearance of an offset.
 pub(super) fn columns<T: PartialEq>(
     end: i64,
     points: &[i64],
@@ -31,7 +31,7 @@ pub(super) fn columns<T: PartialEq>(
     }
     let mut choices = AROUND.iter().map(|around| near(&changes, *around, end));
     let shown = choices.find(|offsets| offsets.len() <= MOST).unwrap_or_else(|| {
-        // The first changes say what happens.
+        // Too many changes: keep the first ones, which show how the problem began.
         let mut all = near(&changes, AROUND[AROUND.len() - 1], end);
         let last = all.split_off(all.len() - LAST);
         all.truncate(MOST - LAST);
@@ -50,7 +50,7 @@ pub(super) fn columns<T: PartialEq>(
     columns
 }
 
-/// Returns the offsets before `end` that are so near to a change.
+/// Returns the offsets in `0..end` that are within `around` of a change.
 fn near(changes: &[i64], around: i64, end: i64) -> Vec<i64> {
     let near = changes.iter().flat_map(|change| change - around..change + around);
     let mut near: Vec<i64> = near.filter(|offset| (0..end).contains(offset)).collect();

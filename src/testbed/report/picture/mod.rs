@@ -1,16 +1,16 @@
-//! The cluster at each moment of a trial as tables of cells: a column for each offset, and a row for each copy of a log
-//! and each group that reads it.
+//! The state of the cluster after each event of a trial, as tables: a column for each offset, and a row for each
+//! replica and each group that reads the partition.
 //!
-//! | module | does |
+//! | module | contents |
 //! |---|---|
-//! | `cells` | lists what a cell may show |
-//! | `tables` | defines the parts of a picture |
+//! | `cells` | the states that a cell can show |
+//! | `tables` | the data types: tables, rows and their changes |
 //! | `columns` | chooses the offsets that a table shows |
-//! | `partition`, `producer` | ask the model for the rows of a table at an event |
-//! | `paint` | notes each change of a row |
-//! | `scenes` | chooses the moments that tell the story |
+//! | `partition`, `producer` | query the model for the rows of a table after an event |
+//! | `paint` | records each change of a row |
+//! | `scenes` | chooses the key moments, which the HTML page steps through |
 //!
-//! The terminal (`moment`) and the page of a run draw the same tables.
+//! The terminal (`moment`) and the HTML page render the same tables.
 
 mod cells;
 mod columns;

@@ -1,4 +1,4 @@
-//! Paints the tables of a trial after each event that may change them, and notes each change of a row.
+//! Recomputes the tables after each event that may affect them, and records each change of a row.
 
 use retrial_history::{
     ClientEvent, ClusterEvent, Event, EventId, EventKind, FinalEvent, GroupChange, LogChange,
@@ -12,7 +12,8 @@ use super::scenes::{point, scenes};
 use super::tables::{Change, Picture, Row, Table};
 use super::{partition::PartitionTable, producer::producers};
 
-/// Draws all moments of a trial, with at most so many partitions. Of more, those that a violation names come first.
+/// Computes the tables of a trial over time, for at most `most` partitions. If there are more, those named by a
+/// violation are preferred.
 pub fn picture(report: &Report, most: usize) -> Picture {
     let trial = &report.trial;
     let model = Model::of(&trial.history);
@@ -73,7 +74,8 @@ fn concerns(event: &Event, partition: &TopicPartition) -> bool {
         EventKind::Group { change, .. } => {
             matches!(change, Generation { .. } | Reconciling { .. } | OffsetsCommitted { .. })
         }
-        // A record that is sent may be an effect in another topic, and one in a retry topic is the work of its original.
+        // A sent record may be the effect of a record in another topic, and work on a retry topic counts for the
+        // original record.
         EventKind::Program(Polled { .. } | Sent { .. } | Observed { .. } | Processed { .. })
         | EventKind::Cluster(ClusterEvent::TopicDeleted { .. }) => true,
         kind if kind.partition() != Some(partition) => false,

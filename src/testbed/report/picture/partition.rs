@@ -1,4 +1,4 @@
-//! The table of a partition at any event: a row for each copy of its log, and for each group that reads it.
+//! The table of a partition after any event: a row for each replica, and for each group that reads it.
 
 use retrial_history::{EventId, NodeName};
 use retrial_model::{END, Incarnation, Model, ReplicaLog, Timeline};
@@ -14,21 +14,21 @@ pub(super) struct PartitionTable<'a> {
     pub table: Table,
     model: &'a Model<'a>,
     records: &'a Records<'a>,
-    /// Numbers or keys of records, if their order is in question.
+    /// The numbers or keys of the records, if their order is relevant.
     names: Option<SortedMap<Offset, String>>,
-    /// Records that are not the same in all copies, with the event that made them differ.
+    /// Offsets at which replicas differ, with the event that made them differ.
     differing: SortedMap<Offset, EventId>,
-    /// Since when the leader's log lacks each lost record.
+    /// For each lost record, the event since which the leader's log has lacked it.
     lost_since: SortedMap<Offset, EventId>,
     work: Vec<Work<'a>>,
 }
 
-/// A row that counts how often a group processed each record, or gave it its effects.
+/// A row that counts how often a group processed each record, or applied its effects.
 struct Work<'a> {
     reader: &'a Reader<'a>,
     what: &'static str,
     times: &'a Times,
-    /// Records that the group had to do and never did, with the event after which it could not any more.
+    /// Records that the group should have handled and never did, with the event after which it no longer could.
     missed: SortedMap<Offset, EventId>,
 }
 
@@ -62,7 +62,7 @@ impl<'a> PartitionTable<'a> {
         let partition = &records.partition;
         let last = model.history.events.last().map_or(END, |event| event.id);
         let work = work(report, model, records, last);
-        // The ends of the logs in the scenes are where something happens.
+        // The log end offsets in the scenes are always shown.
         let scenes = scenes.iter().map(|scene| scene.event);
         let points = scenes.flat_map(|event| ends(model.incarnations.at(partition, event), event));
         let points: Vec<i64> = points.map(|end| end.0).collect();
@@ -95,7 +95,7 @@ impl<'a> PartitionTable<'a> {
         }
     }
 
-    /// Returns its note and its rows after an event.
+    /// Returns the table's note, followed by its rows, after an event.
     pub(super) fn rows(&self, event: EventId) -> Vec<Row> {
         let state = self.model.incarnations.at(&self.records.partition, event);
         let exists = state.deleted_before(EventId(event.0 + 1)).is_none();
@@ -103,7 +103,7 @@ impl<'a> PartitionTable<'a> {
             return vec![Row::default(); self.table.rows.len() + 1];
         };
         let note = match state.leaders.at(event).map(|it| (&it.leader, it.epoch)) {
-            // Its only copy says so.
+            // With a single replica the leader is obvious.
             Some((Some(_), _)) if replicas.len() == 1 => String::new(),
             Some((Some(leader), epoch)) => format!("led by {leader}, epoch {epoch}"),
             _ => "no leader".to_owned(),
@@ -180,7 +180,7 @@ impl<'a> PartitionTable<'a> {
         Row { note, is_up: machine == "up", ..row }
     }
 
-    /// Returns the row of a group. `end` is that of the longest copy of the log.
+    /// Returns the row of a group. `end` is the highest log end offset among the replicas.
     fn group(&self, event: EventId, end: Offset, work: &Work<'_>) -> Row {
         let Work { reader, times, missed, .. } = work;
         let is_first = work.what == "processed";
@@ -204,7 +204,7 @@ impl<'a> PartitionTable<'a> {
         let committed = group.and_then(|it| Some(it.commits.get(partition)?.at(event)?.offset.0));
         let assignment = group.and_then(|group| group.assignments.at(event));
         let mut owners = assignment.into_iter().flat_map(|it| it.revoking.iter().chain(&it.owners));
-        // The only member has nearly the name of its group.
+        // The name of a sole member adds nothing to the name of its group.
         let owner = owners.find(|(it, _)| it == partition && reader.setup.members.len() > 1);
         let notes = owner.map(|(_, owner)| owner.to_string()).into_iter();
         let notes = notes.chain(committed.map(|offset| format!("committed {offset}")));
@@ -222,7 +222,7 @@ fn work<'a>(
 ) -> Vec<Work<'a>> {
     let mut rows = Vec::new();
     for reader in &records.readers {
-        // A reader may stop wherever it likes.
+        // A reader may stop anywhere, so it misses only the records that a violation names.
         let named = named(report, &records.partition, |entry| entry.of == reader.group);
         let owed = if reader.is_certain && !reader.setup.reader { &reader.owed } else { &named };
         for (what, times) in
@@ -239,8 +239,8 @@ fn work<'a>(
     rows
 }
 
-/// Returns what distinguishes an offset from others at the end. Markers look like their neighbours, because there is one
-/// after each few records.
+/// Returns what distinguishes an offset at the end of the trial. Transaction markers take the look of the preceding
+/// record, because they are too frequent to count as changes.
 fn looks(records: &Records<'_>, work: &[Work<'_>], mut offset: Offset) -> impl PartialEq + use<> {
     while offset.0 > 0 && records.is_marker(offset) {
         offset = offset + -1;
@@ -260,7 +260,7 @@ fn loss(state: &Incarnation, offset: Offset, acked: EventId) -> Option<EventId> 
     events.filter(|event| leader_end(state, *event).is_some_and(|end| end <= offset)).min()
 }
 
-/// Returns the records that two replicas have in different forms, each with the event that made them differ.
+/// Returns the offsets at which two replicas hold different records, each with the event that made them differ.
 fn differing(report: &Report, records: &Records<'_>) -> SortedMap<Offset, EventId> {
     let mut found = SortedMap::new();
     for (_, violation) in
@@ -274,7 +274,7 @@ fn differing(report: &Report, records: &Records<'_>) -> SortedMap<Offset, EventI
     found
 }
 
-/// Returns the keys or the numbers of the records, and which of the two, if their order is in question.
+/// Returns a row label (`key` or `record`) and the key or number of each record, if the order of records is relevant.
 fn names(
     report: &Report,
     records: &Records<'_>,
@@ -283,7 +283,7 @@ fn names(
     let violated: Vec<Guarantee> = report.violations().map(|(entry, _)| entry.guarantee).collect();
     let is_of_order =
         [PartitionOrder, TopicOrder, NoDuplicateAppend].iter().any(|it| violated.contains(it));
-    // A reordering within a partition shows in the numbers, although it also breaks the order of each key.
+    // A reordering within a partition shows in the numbers, although it also violates the order of each key.
     let is_of_keys = violated.contains(&KeyOrder) && records.late.is_empty();
     if records.log.is_none() || records.late.is_empty() && !is_of_keys && !is_of_order {
         return None;

@@ -53,7 +53,7 @@ fn last(states: &States, number: i64) -> Option<Cell> {
     states.get(&number)?.last().map(|(_, cell)| *cell)
 }
 
-/// Returns the first end of the program after a send. Its buffer is gone then.
+/// Returns the event at which the program first ended after a send, discarding its buffer.
 fn exit(model: &Model<'_>, node: &NodeName, sent: EventId) -> Option<EventId> {
     let done = model.producer_events.get(node).into_iter().flatten().find(|event| {
         event.id > sent && matches!(event.kind.program(), Some(ProgramEvent::ProducerDone { .. }))
@@ -62,7 +62,7 @@ fn exit(model: &Model<'_>, node: &NodeName, sent: EventId) -> Option<EventId> {
 }
 
 impl ProducerTable {
-    /// Returns its note and its row after an event.
+    /// Returns the table's note, followed by its row, after an event.
     pub(super) fn rows(&self, model: &Model<'_>, event: EventId) -> Vec<Row> {
         let cells = self.table.cells(|number| {
             let states = self.states.get(&number).into_iter().flatten();

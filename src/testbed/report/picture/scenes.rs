@@ -1,4 +1,4 @@
-//! Chooses the moments that tell the story of a trial, and the one that matters most.
+//! Chooses the key moments of a trial, and the one at which the HTML page opens.
 
 use retrial_checker::{Trial, TrialEnd, Violation};
 use retrial_history::{Event, EventId, EventKind, LogChange, Loss, MachineEvent, TrialEvent};
@@ -7,9 +7,9 @@ use retrial_types::SortedMap;
 use super::super::{Report, verdicts};
 use super::tables::{Picture, Scene};
 
-/// A moment includes the messages that are on their way, in nanoseconds.
+/// A scene extends this far past its event, in nanoseconds, so that messages in flight arrive.
 const SETTLES: u64 = 10_000_000;
-/// The author's sentence about a step also explains what follows so soon.
+/// A step's narration also covers the evidence that follows within this time, in nanoseconds.
 const SOON: u64 = 1_000_000_000;
 
 /// Returns the violation that the scenes show: one of an unmet expectation, or else an expected one, or else the first.
@@ -21,7 +21,7 @@ fn shown(report: &Report) -> Option<&Violation> {
     first.map(|(_, violation)| violation)
 }
 
-/// An author's sentence that explains the present events.
+/// The narration of a step (its `say` text), while it still covers new events.
 struct Narration {
     step: EventId,
     /// The last event that it explains.
@@ -29,10 +29,10 @@ struct Narration {
     says: String,
 }
 
-/// Returns the moments of a trial in their order.
+/// Returns the scenes of a trial in order.
 ///
-/// The first is the start and the last is the end. Between them are the author's sentences, each at the last event that
-/// it explains, and the evidence for which there is no sentence.
+/// The first is the start and the last is the end. Between them are the narrations, each placed at the last event that
+/// it covers, and the evidence that no narration covers.
 pub(super) fn scenes(report: &Report) -> Vec<Scene> {
     let trial = &report.trial;
     let events = &trial.history.events;
@@ -61,7 +61,7 @@ pub(super) fn scenes(report: &Report) -> Vec<Scene> {
             told.push(Scene::of(event.id, (*says).to_owned()));
         }
     }
-    // If nothing else is to be explained, the last sentence is about the whole rest.
+    // If it covers no evidence, the last narration applies to the rest of the phase.
     told.extend(open.map(|open| {
         let explains = evidence.contains_key(&open.upto);
         open.scene(events, if explains { SETTLES } else { u64::MAX })
@@ -82,14 +82,14 @@ impl Scene {
 }
 
 impl Narration {
-    /// Returns its scene, with what happens within this time after the last event.
+    /// Returns its scene, extended by `within` nanoseconds after the last event that it covers.
     fn scene(self, events: &[Event], within: u64) -> Scene {
         let event = settled(events, self.upto, within);
         Scene { event, says: self.says, is_narration: true }
     }
 }
 
-/// Returns the event with the first record, when the topics exist.
+/// Returns the first append to a user topic, by which time the topics exist.
 fn start(events: &[Event]) -> EventId {
     let first = events.iter().find(|event| match event.kind.log() {
         Some((partition, LogChange::Appended { .. })) => {
@@ -100,14 +100,14 @@ fn start(events: &[Event]) -> EventId {
     first.map_or(EventId(0), |event| event.id)
 }
 
-/// Returns the events that prove a violation. The testbed's own come when all is over.
+/// Returns the events that prove a violation, except the testbed's own, which come after the run.
 fn evidence<'a>(trial: &Trial, violation: Option<&'a Violation>) -> SortedMap<EventId, &'a str> {
     let links = violation.into_iter().flat_map(|violation| &violation.why);
     let of_machines = links.filter(|link| &*trial.history.event(link.event).node != "trial");
     of_machines.map(|link| (link.event, &*link.says)).collect()
 }
 
-/// Returns the last event within this time, before the next step and before the trial is judged.
+/// Returns the last event within `within` nanoseconds of `from`, stopping before the next step or phase.
 fn settled(events: &[Event], from: EventId, within: u64) -> EventId {
     let first = &events[from.0 as usize];
     let mut last = from;
@@ -122,15 +122,15 @@ fn settled(events: &[Event], from: EventId, within: u64) -> EventId {
     last
 }
 
-/// Returns what the author says of a step that fired.
+/// Returns the narration of a step event, on one line.
 fn narration(trial: &Trial, event: &Event) -> Option<String> {
     let Some(TrialEvent::Step { step, .. }) = event.kind.trial() else { return None };
     let say = trial.plan.steps[*step].say.as_ref()?;
     Some(say.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
-/// Returns the index of the scene that shows the point of a trial: the first with damage. Without damage, it is the first
-/// sentence after a fault, or else the last one. The scene moves to the event at which all damage is done.
+/// Returns the index of the opening scene: the first that shows damage, moved to the event at which the damage is
+/// complete. Without damage, it is the first scene after a fault, or else the last before the end.
 pub(super) fn point(trial: &Trial, scenes: &mut [Scene], picture: &Picture) -> usize {
     let last = scenes.len() - 1;
     if trial.end != TrialEnd::Finished || last == 1 {
@@ -158,7 +158,7 @@ fn damaged(
 ) -> Option<EventId> {
     let before = damage.iter().take_while(|(event, _)| *event <= scene.event).last();
     let mut most = before.map_or(0, |(_, cells)| *cells);
-    // A verdict's sentence says nothing about what follows.
+    // Unlike a narration, a piece of evidence does not describe later events.
     if most == 0 && !scene.is_narration {
         return None;
     }

@@ -1,4 +1,4 @@
-//! The parts of a picture: its tables, their rows, and the changes of those.
+//! The data types of a picture: tables, rows, and changes of rows.
 
 use retrial_history::EventId;
 
@@ -10,13 +10,13 @@ use super::cells::Cell;
 pub struct Table {
     /// `orders-0`, `shop`
     pub name: String,
-    /// The offsets, or numbers of records, that it shows; `None` stands for a gap.
+    /// The offsets or record numbers shown; `None` marks a gap.
     pub columns: Vec<Option<i64>>,
     pub rows: Vec<RowHead>,
 }
 
 impl Table {
-    /// Returns a cell for each column that is no gap.
+    /// Returns a cell for each column that is not a gap.
     pub(super) fn cells(&self, cell: impl Fn(i64) -> Cell) -> Vec<Option<Cell>> {
         self.columns.iter().map(|column| column.map(&cell)).collect()
     }
@@ -29,7 +29,7 @@ pub struct RowHead {
     pub name: String,
     /// `log`, `record`, `key`, `acknowledged`, `processed`, `effects`, `send()`
     pub what: &'static str,
-    /// The names of records, one for each column, in a row that shows them.
+    /// The number or key of the record in each column, if the row shows these.
     pub texts: Vec<String>,
 }
 
@@ -48,11 +48,11 @@ pub struct Row {
     pub is_up: bool,
     /// One for each column; none in a gap.
     pub cells: Vec<Option<Cell>>,
-    /// A group continues before this offset.
+    /// A group's committed offset.
     pub committed: Option<i64>,
 }
 
-/// A row that looks different from this event on.
+/// The new state of a row, from this event on.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct Change {
@@ -73,9 +73,9 @@ pub struct Picture {
     pub changes: Vec<Change>,
     /// The number of partitions without a table.
     pub left_out: usize,
-    /// The moments that tell the story.
+    /// The key moments, in order.
     pub scenes: Vec<Scene>,
-    /// The index of the scene that shows the point.
+    /// The index of the scene at which the HTML page opens.
     pub opens: usize,
 }
 
@@ -91,12 +91,12 @@ impl Picture {
     }
 }
 
-/// A moment with its sentence.
+/// A key moment and its caption.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Scene {
     pub event: EventId,
-    /// A sentence in the author's words or in those of a verdict. Empty at the start and at the end.
+    /// A step's narration or a piece of evidence. Empty at the start, and at the end of a trial that finished.
     pub says: String,
-    /// True for the author's words, which may tell what follows.
+    /// True for a narration, which may also describe later events.
     pub(super) is_narration: bool,
 }

@@ -1,4 +1,4 @@
-//! Finds the events that show a step's effect, and merges equal lines.
+//! Links steps to the events that they cause, and merges repeated lines.
 
 use retrial_checker::Trial;
 use retrial_history::{EventId, MachineEvent, NodeName, TrialEvent};
@@ -32,7 +32,8 @@ pub(super) fn coalesce(lines: Vec<StoryLine>) -> Vec<StoryLine> {
     kept.into_iter().map(|(line, _)| line).collect()
 }
 
-/// Returns the events that show a step's effect, so that the step gets no line of its own.
+/// Finds the first machine event that each step caused; its line replaces that of the step. Returns the step index by
+/// such event, and the event by step event.
 pub(super) fn doings(trial: &Trial) -> (SortedMap<EventId, usize>, SortedMap<EventId, EventId>) {
     let mut steps: SortedMap<EventId, usize> = SortedMap::new();
     let mut doings = SortedMap::new();

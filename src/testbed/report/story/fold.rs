@@ -1,4 +1,4 @@
-//! Shortens a long story to a page: many equal lines become one, and of a loop only its first turns are shown.
+//! Shortens a long timeline to one page: similar lines are merged, and a loop shows only its first iterations.
 
 use std::collections::VecDeque;
 
@@ -8,26 +8,27 @@ use retrial_types::{SortedMap, SortedSet};
 use super::super::Report;
 use super::line::{StoryLine, Weight};
 
-/// Lines that a story may have on a page of paper or a terminal.
+/// The number of rows that a timeline should fit into.
 const PAGE: usize = 56;
-/// Lines of one machine that differ only in their numbers and are so near are one event, on many partitions.
+/// Lines of one machine that differ only in their numbers and lie within this time, in nanoseconds, are treated as one
+/// event on many partitions.
 const AT_ONCE: u64 = 100_000_000;
-/// So many of them keep their lines.
+/// Groups of up to this many lines are not merged.
 const FEW: usize = 3;
 
-/// The words of a line without its numbers, and its machine.
+/// A line's machine, and its text without the numbers.
 type Shape = (NodeName, String);
 
 fn shape(line: &StoryLine) -> Shape {
     let text = format!("{} {}", line.word, line.text);
     let words = text.split(|letter: char| !letter.is_alphabetic()).filter(|word| !word.is_empty());
     let mut words: Vec<&str> = words.collect();
-    // Lists of places differ in their lengths.
+    // Lists of partitions differ in length.
     words.dedup();
     (line.node.clone(), words.join(" "))
 }
 
-/// Merges what one machine does at once to many partitions.
+/// Merges the lines in which one machine does the same thing to many partitions at once.
 pub(super) fn crowds(lines: Vec<StoryLine>) -> Vec<StoryLine> {
     let mut crowds: Vec<Vec<usize>> = Vec::new();
     let mut last_of: SortedMap<Shape, usize> = SortedMap::new();
@@ -60,7 +61,8 @@ pub(super) fn crowds(lines: Vec<StoryLine>) -> Vec<StoryLine> {
     lines.into_iter().flatten().collect()
 }
 
-/// Decides which lines are shown: all, unless there are too many. `height` returns how much room a line takes.
+/// Decides which lines are shown: all of them, unless they exceed the page. `height` returns the number of rows of a
+/// line.
 pub(super) fn choose(
     report: &Report,
     lines: &[StoryLine],
@@ -76,7 +78,7 @@ pub(super) fn choose(
         let is_needed = match line.weight {
             Weight::Silent => continue,
             Weight::Last => true,
-            // Of a loop, the first turn says what happens.
+            // The first iteration of a loop is enough to show what happens.
             Weight::Notable => is_new || line.say.is_some() || evidence.contains(&index),
             Weight::Routine => evidence.contains(&index),
         };
@@ -87,7 +89,7 @@ pub(super) fn choose(
             rest.push_back(index);
         }
     }
-    // The others come from the start and the end by turns, because both say more than the middle.
+    // Fill the remaining rows alternately from the start and the end, which are more informative than the middle.
     let mut from_start = true;
     while let Some(index) = if from_start { rest.pop_front() } else { rest.pop_back() } {
         let Some(left) = room.checked_sub(height(&lines[index])) else { break };
@@ -98,7 +100,7 @@ pub(super) fn choose(
     shown
 }
 
-/// Returns the indices of the lines with the events on which verdicts rest.
+/// Returns the indices of the lines that contain the evidence of violations.
 fn evidence(report: &Report, lines: &[StoryLine]) -> SortedSet<usize> {
     let violated = report.entries.iter().filter_map(|entry| entry.violations().first());
     let mut found = SortedSet::new();

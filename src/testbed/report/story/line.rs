@@ -1,4 +1,4 @@
-//! Defines a line of the story.
+//! A line of the timeline, before layout.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use super::super::look::Tone;
 /// The state of a machine, as seen from outside.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Status {
-    /// Not started, or shut down in order.
+    /// Not started, or shut down gracefully.
     Idle,
     Up,
     Down,
@@ -30,15 +30,15 @@ impl Status {
     }
 }
 
-/// The importance of a line when there are too many.
+/// The priority of a line when the timeline must be shortened.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Weight {
     /// No line: only the machine's status changes.
     Silent,
-    /// May be left out of a long story.
+    /// May be omitted from a long timeline.
     Routine,
     Notable,
-    /// The trial ends here, before its time.
+    /// The trial ends prematurely here; always shown.
     Last,
 }
 
@@ -58,7 +58,7 @@ pub(super) struct StoryLine {
     pub standing: Vec<String>,
     /// The step that caused this.
     pub step: Option<String>,
-    /// The author's narration, shown below the line.
+    /// The step's narration (its `say` text), shown below the line.
     pub say: Option<Arc<str>>,
     pub weight: Weight,
     pub becomes: Option<Status>,

@@ -1,8 +1,16 @@
-//! Tells the story of one trial: a table of events by machine, with the author's narration.
+//! The timeline of one trial: a table of events by machine, with the narration of the scenario's steps.
 //!
-//! `tell` turns the history into lines. It merges undisturbed sends and rounds of a consumer's loop until an event
-//! deserves a line of its own. `fold` shortens a long story, and `page` lays the lines out, one column per machine.
-//! Heartbeats, empty polls and flushes are only in a trace.
+//! Heartbeats, empty polls and flushes appear only in a trace.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `tell` | turns the history into lines |
+//! | `line` | the type of a line |
+//! | `stretch` | merges uninterrupted sends, and rounds of a consumer's poll loop |
+//! | `replicas`, `shares` | the lines about replication and network links, and about share groups |
+//! | `doings` | links steps to their effects, and merges repeated lines |
+//! | `fold` | shortens a long timeline |
+//! | `page` | lays the lines out, with one column per machine |
 
 mod doings;
 mod fold;

@@ -1,4 +1,4 @@
-//! Lays out the lines of the story: header, one column per machine, narration, gaps.
+//! Lays out the timeline: the header, one column per machine, narration and gaps.
 
 use std::sync::Arc;
 
@@ -11,23 +11,23 @@ use super::super::{Look, Report, words};
 use super::fold::{choose, crowds};
 use super::line::{Status, StoryLine, Weight};
 
-/// Number of columns for the time, with its blank.
+/// The width of the time column, including padding.
 const TIME: usize = 13;
-/// The least width of the text: below it, the machines' columns get narrower or are left out.
+/// The minimum width of the text. To keep it, the machine columns are narrowed or dropped.
 const MIN_TEXT: usize = 40;
 /// Width of a cell with a word in it.
 const WORD: usize = 10;
-/// The largest width of narration.
+/// The maximum width of narration.
 const SAY: usize = 78;
-/// Longer times without an event are marked.
+/// A gap of at least this long between events is marked, in nanoseconds.
 const SILENCE: u64 = 2_000_000_000;
 
-/// The way in which the machines are shown.
+/// How the machines are shown.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Columns {
     /// One column for each, with a word for the acting machine.
     Words,
-    /// One column for each, with signs only; the text names the acting machine.
+    /// One column for each, with status symbols only; the text names the acting machine.
     Signs,
     /// No columns: too many machines for the page.
     None,
@@ -42,10 +42,10 @@ struct Page<'a> {
     out: String,
 }
 
-/// A line of the story without its place on a page.
+/// A line of the timeline, independent of any layout.
 #[allow(missing_docs)]
 pub struct Line {
-    /// The first event that it tells.
+    /// The first event that it covers.
     pub event: EventId,
     /// Virtual time of that event, and of the last one, in nanoseconds.
     pub at: u64,
@@ -65,7 +65,7 @@ impl Line {
     }
 }
 
-/// Returns all lines of the story, in order.
+/// Returns all lines of the timeline, in order.
 pub fn story_lines(trial: &Trial) -> Vec<Line> {
     let lines = crowds(super::tell::lines(trial));
     let told = lines.into_iter().filter(|line| line.weight != Weight::Silent);
@@ -81,7 +81,7 @@ pub fn story_lines(trial: &Trial) -> Vec<Line> {
     .collect()
 }
 
-/// Returns the story as text with colours, which ends in a line end.
+/// Renders the timeline with colours. The text ends with a newline.
 pub(crate) fn story(report: &Report, look: &Look) -> String {
     look.finish(lay_out(report, &crowds(super::tell::lines(&report.trial)), look))
 }
@@ -107,7 +107,7 @@ fn lay_out(report: &Report, lines: &[StoryLine], look: &Look) -> String {
             continue;
         }
         if left_out > 0 {
-            page.note(&format!("⋮ {} left out", words::count(left_out, "line")));
+            page.note(&format!("⋮ {} omitted", words::count(left_out, "line")));
             left_out = 0;
         } else if let Some(silence) = last.and_then(|last| line.at.checked_sub(last))
             && silence >= SILENCE
@@ -119,7 +119,7 @@ fn lay_out(report: &Report, lines: &[StoryLine], look: &Look) -> String {
     }
     if all > 0 {
         let all = words::count(all, "line");
-        page.note(&format!("{all} left out. --html PAGE writes a page that has them"));
+        page.note(&format!("{all} omitted; --html PAGE shows all of them"));
     }
     page.out
 }
@@ -174,7 +174,7 @@ impl<'a> Page<'a> {
         wrap(&line.text, room).len() + line.standing.len() + say
     }
 
-    /// Writes a line about the story itself.
+    /// Writes a note about the timeline itself, such as a gap.
     fn note(&mut self, text: &str) {
         let text = format!("{:10}{text}", "");
         self.write(&Tone::Dim.paint(&text));

@@ -1,6 +1,6 @@
-//! Tells the story of replicated partitions: leaders and epochs, the ISR, the ends of logs, and truncations.
+//! Timeline lines about replicated partitions: leaders and epochs, the ISR, log end offsets, and truncations.
 //!
-//! The cluster's internal topics are left out, because their elections coincide with those of other topics.
+//! Internal topics are omitted, because their elections coincide with those of other topics.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use retrial_types::{Offset, SortedMap, TopicPartition};
 use super::super::{look::Tone, words};
 use super::line::StoryLine;
 
-/// Topics with more partitions get no line for each partition when they are created.
+/// The creation of a topic with more partitions than this gets no lines.
 const TOLD_AT_CREATION: u32 = 4;
 
 /// A partition just after an event.
@@ -28,7 +28,7 @@ pub(super) struct Replicas {
     isr_told: Option<(usize, TopicPartition, i32)>,
 }
 
-/// The effect of an event on the story.
+/// The effect of an event on the timeline.
 pub(super) enum StoryChange {
     Add(StoryLine),
     /// This line replaces an earlier one.
@@ -37,7 +37,7 @@ pub(super) enum StoryChange {
 }
 
 impl Replicas {
-    /// Takes the event; `next` is the index that its line would have.
+    /// Handles an event; `next` is the index that its line would get.
     pub(crate) fn hear(
         &mut self,
         event: &Event,
@@ -140,7 +140,7 @@ impl<'a> Copies<'a> {
         }
         let mut tone = Tone::Accent;
         if how == ElectionKind::Unclean {
-            text.push_str("; an unclean election: it may lack what was acknowledged");
+            text.push_str("; an unclean election: it may lack acknowledged records");
             tone = Tone::Bad;
         }
         line(event, leader, "▶ leads", format!("{text}; ISR {isr}")).tone(tone).notable()
@@ -149,12 +149,12 @@ impl<'a> Copies<'a> {
     fn cut(&self, event: &Event, from: Offset, to: Offset) -> StoryLine {
         let whose = match self.leader() {
             Some(leader) if *leader != event.node => {
-                format!(": not in the log of {leader}, who leads in epoch {}", self.epoch())
+                format!(": not in the log of {leader}, the leader in epoch {}", self.epoch())
             }
             _ => String::new(),
         };
         let text = words::span(self.partition, to, from) + &whose;
-        line(event, &event.node, "✗ cuts off", text).tone(Tone::Bad).notable()
+        line(event, &event.node, "✗ truncate", text).tone(Tone::Bad).notable()
     }
 
     /// Returns `orders-0: epoch 0, ISR {b1,b2,b3}, high watermark 10; logs end at b1 25, b2 11, b3 11`.
@@ -190,7 +190,7 @@ fn set(names: &[NodeName]) -> String {
     format!("{{{}}}", names.join(","))
 }
 
-/// Links that one step severed, slowed or healed at once, as one line: `delay by 2s b1 <-> b2, b1 <-> b3`.
+/// Merges the link faults that one step injects or heals at once into one line: `delay by 2s b1 <-> b2, b1 <-> b3`.
 #[derive(Debug, Default)]
 pub(super) struct Links {
     /// The index of the line and its links, by step, word and time.

@@ -1,4 +1,4 @@
-//! The lines about share groups: deliveries that end without an acceptance, and acknowledgements that fail.
+//! Timeline lines about share groups: deliveries that end without being accepted, and failed acknowledgements.
 
 use retrial_history::{
     ClientEvent, Event, EventKind, GroupChange, Outcome, PositionReason, Settlement,
@@ -7,7 +7,7 @@ use retrial_history::{
 use super::super::{look::Tone, words};
 use super::line::StoryLine;
 
-/// Returns the line of an event, and the member whose rounds it disturbs.
+/// Returns the line of an event, and the member whose merged rounds it interrupts.
 pub(super) fn line(event: &Event) -> Option<(StoryLine, &std::sync::Arc<str>)> {
     let mut member = &event.node;
     let (word, text, tone) = match &event.kind {
@@ -23,7 +23,11 @@ pub(super) fn line(event: &Event) -> Option<(StoryLine, &std::sync::Arc<str>)> {
             if records.delivery > 1 =>
         {
             member = client;
-            ("again", format!("{records} to {client}, delivery {}", records.delivery), Tone::Doubt)
+            (
+                "redelivers",
+                format!("{records} to {client}, delivery {}", records.delivery),
+                Tone::Doubt,
+            )
         }
         EventKind::Group {
             change: GroupChange::Settled { client, records, how, is_given_up },
@@ -33,14 +37,14 @@ pub(super) fn line(event: &Event) -> Option<(StoryLine, &std::sync::Arc<str>)> {
             match how {
                 Settlement::Accepted | Settlement::Gap => return None,
                 _ if *is_given_up => (
-                    "✗ gives up",
+                    "✗ archives",
                     format!("{records} after delivery {}: {how}", records.delivery),
                     Tone::Bad,
                 ),
                 Settlement::Rejected => {
-                    ("✗ gives up", format!("{records} of {client}: {how}"), Tone::Bad)
+                    ("✗ archives", format!("{records} of {client}: {how}"), Tone::Bad)
                 }
-                _ => ("takes back", format!("{records} of {client}: {how}"), Tone::Doubt),
+                _ => ("releases", format!("{records} of {client}: {how}"), Tone::Doubt),
             }
         }
         EventKind::Client(ClientEvent::Acknowledged { partition, offsets, outcome, .. }) => {
@@ -48,7 +52,7 @@ pub(super) fn line(event: &Event) -> Option<(StoryLine, &std::sync::Arc<str>)> {
             match outcome {
                 Outcome::Ok => return None,
                 Outcome::Failed { error } => {
-                    ("✗ commit", format!("{records} refused: {error}"), Tone::Bad)
+                    ("✗ commit", format!("{records} rejected: {error}"), Tone::Bad)
                 }
                 Outcome::Unknown { error } => {
                     ("? commit", format!("{records} unknown: {error}"), Tone::Doubt)

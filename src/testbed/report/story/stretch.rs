@@ -1,4 +1,4 @@
-//! Merges undisturbed events into one line: a producer's sends, a consumer's rounds.
+//! Merges uninterrupted activity into one line: a producer's sends, or the rounds of a consumer's poll loop.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ struct Repeated {
     to: Option<RecordId>,
 }
 
-/// A producer's sends since the last disturbance.
+/// A producer's sends since the last interruption.
 #[derive(Debug, Default)]
 pub(super) struct Sends {
     begin: Option<(EventId, u64)>,
@@ -46,7 +46,7 @@ impl Sends {
         self.acked_until = event.at;
     }
 
-    /// Records a send that failed or ended unknown, a batch that was sent again, or an error.
+    /// Records a send that failed or has an unknown outcome, or a retried batch.
     pub(crate) fn trouble(
         &mut self,
         event: &Event,
@@ -74,7 +74,7 @@ impl Sends {
 
     pub(crate) fn tell(self, node: &NodeName, unacked: bool, lines: &mut Vec<StoryLine>) {
         if let Some((first, at)) = self.begin {
-            // These are acknowledgements of records sent before the last disturbance.
+            // Without sends, these acknowledge records that were sent before the last interruption.
             let word = if self.sent.is_empty() { "is acked" } else { "sends" };
             let line = StoryLine::new(first, at, node, word, self.text(unacked));
             lines.push(line.until(self.until));
@@ -99,7 +99,7 @@ impl Sends {
     fn text(&self, unacked: bool) -> String {
         let by = words::time(self.acked_until);
         let acked = if unacked {
-            "no acknowledgement asked for".to_owned()
+            "no acknowledgement requested".to_owned()
         } else if self.sent.is_empty() {
             return format!("{} by {by}", words::count(self.acked, "record"));
         } else if self.acked == 0 {
@@ -124,7 +124,7 @@ pub(super) enum ActionKind {
     HandOff,
     /// It sends the record to a topic that it consumes itself, such as a retry topic.
     Forward,
-    /// It gives the record an alternative effect, such as a dead letter.
+    /// It applies an alternative effect to the record, such as writing a dead letter.
     Divert,
     Commit,
     AutoCommit,
@@ -140,7 +140,7 @@ struct Act {
     reach: Vec<OffsetReach>,
 }
 
-/// A consumer's rounds since the last disturbance. A round begins with a poll that returned records.
+/// A consumer's rounds since the last interruption. A round begins with a poll that returned records.
 #[derive(Debug, Default)]
 pub(super) struct Rounds {
     done: Vec<Act>,
@@ -206,7 +206,7 @@ impl Rounds {
         tell_in_a_line(&self.done, self.polls, node, naming, lines);
     }
 
-    /// Writes the rounds before the last as one line, and each action of the last, disturbed round on its own.
+    /// Writes the earlier rounds as one line, and each action of the last, interrupted round on its own line.
     pub(crate) fn tell_last_in_detail(
         self,
         node: &NodeName,
@@ -280,7 +280,7 @@ fn tell_in_a_line(
     let mut parts = Vec::new();
     for (index, act) in acts.iter().enumerate() {
         let all = polled.is_some_and(|polled| *polled == act.places);
-        // The line begins with the word of the first act.
+        // The first action's word is already the word of the line.
         let text = if index == 0 {
             act.text(naming)
         } else {

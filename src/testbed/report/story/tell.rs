@@ -1,8 +1,8 @@
-//! Turns a history into the lines of its story.
+//! Turns a history into timeline lines.
 //!
-//! Rounds of a machine's loop are merged until an event disturbs them: its crash, a rebalance, an error. The actions of
-//! the disturbed round then get a line each, because the cause is there. Lines of other machines end as well, so that
-//! no line reaches over a fault.
+//! The rounds of a machine's loop are merged until an event interrupts them: a crash, a rebalance, an error. Each
+//! action of the interrupted round then gets its own line, because that is where the cause lies. The merged lines of
+//! other machines end too, so that no line spans a fault.
 
 use std::sync::Arc;
 
@@ -23,13 +23,13 @@ use super::line::{Status, StoryLine, Weight};
 use super::replicas::{Links, Replicas, StoryChange, led_by};
 use super::stretch::{ActionKind, Rounds, Sends};
 
-/// Positions set this soon after a member joined are part of its join.
+/// Positions set within this time after a join, in nanoseconds, are shown as part of the join.
 const SETTLING: u64 = 1_000_000_000;
 
-/// Of so many partitions a line shows the state.
+/// The number of partitions whose state is shown below a line.
 const STANDING: usize = 3;
 
-/// Returns the story's lines in the order of their first events.
+/// Returns the timeline's lines, ordered by their first events.
 pub(super) fn lines(trial: &Trial) -> Vec<StoryLine> {
     let mut writer = StoryWriter::new(trial);
     for event in &trial.history.events {
@@ -59,14 +59,14 @@ struct StoryWriter<'a> {
     joins: SortedMap<NodeName, usize>,
     /// The record that a member is processing.
     in_hand: SortedMap<NodeName, String>,
-    /// Members that reported themselves that they left.
+    /// Members that reported their own departure, so that the coordinator's event needs no line.
     left: SortedMap<NodeName, EventId>,
     /// The uncertainties that have a line already.
     uncertain: SortedSet<(NodeName, Uncertainty)>,
     replicas: Replicas,
     links: Links,
     lines: Vec<StoryLine>,
-    /// True if a fault occurred or a machine went down, so that the heal has an effect.
+    /// True if a fault was injected or a machine went down, so that the heal phase has an effect.
     troubled: bool,
 }
 
@@ -107,14 +107,14 @@ impl<'a> StoryWriter<'a> {
         }
         match &event.kind {
             EventKind::Trial(TrialEvent::Phase { phase: Phase::Heal }) if self.troubled => {
-                let text = "faults end, and machines that are down start";
+                let text = "all faults end, and stopped machines restart";
                 self.push(line(event, "heal", text).tone(Tone::Dim).notable());
             }
             EventKind::Trial(TrialEvent::Phase { phase: Phase::Check })
                 if self.trial.end == TrialEnd::Finished =>
             {
                 self.break_lines(None);
-                self.push(line(event, "quiet", "").tone(Tone::Dim).notable());
+                self.push(line(event, "quiescent", "").tone(Tone::Dim).notable());
             }
             EventKind::Machine(MachineEvent::Fault { .. } | MachineEvent::Paused) => {
                 self.troubled = true
@@ -137,7 +137,7 @@ impl<'a> StoryWriter<'a> {
         self.lines.push(line);
     }
 
-    /// Writes the merged lines so far. The last round of the given machine gets a line per action.
+    /// Flushes all merged lines. The last round of the `disturbed` machine gets one line per action.
     fn break_lines(&mut self, disturbed: Option<&NodeName>) {
         for (node, sends) in std::mem::take(&mut self.sends) {
             self.tell_sends(&node, sends);
@@ -151,7 +151,7 @@ impl<'a> StoryWriter<'a> {
         }
     }
 
-    /// Writes the merged lines of one machine only.
+    /// Flushes the merged lines of one machine.
     fn break_line(&mut self, node: &NodeName) {
         if let Some(sends) = self.sends.remove(node) {
             self.tell_sends(node, sends);
@@ -175,7 +175,7 @@ impl<'a> StoryWriter<'a> {
                 return;
             }
             EventKind::Trial(TrialEvent::StoodStill { what }) => {
-                line(event, "stands still", what).tone(Tone::Doubt)
+                line(event, "stalled", what).tone(Tone::Doubt)
             }
             EventKind::Trial(TrialEvent::IdleTimeout { what }) => {
                 line(event, "idle", what).tone(Tone::Doubt).last()
@@ -185,14 +185,14 @@ impl<'a> StoryWriter<'a> {
             }
             EventKind::Trial(TrialEvent::CutOff { client, what, key }) => {
                 let text = format!("{client}: {what}; raise {key} to wait longer");
-                line(event, "? cut off", text).tone(Tone::Doubt).last()
+                line(event, "? timeout", text).tone(Tone::Doubt).last()
             }
             EventKind::Trial(TrialEvent::SetupFailed { client, .. }) => {
                 line(event, "✗ SET-UP", client).tone(Tone::Bad).last()
             }
             EventKind::Machine(change) => {
                 let Some(line) = self.line_of_machine(event, change) else { return };
-                // A further client in a process repeats the events of its machine.
+                // An additional client in the same process repeats the events of its machine.
                 if retrial_model::machine_of(&event.node) != &*event.node {
                     self.break_line(&event.node);
                     return self.push(line.silent());
@@ -209,7 +209,7 @@ impl<'a> StoryWriter<'a> {
 
     fn hear_step(&mut self, event: &Event, step: usize, say: &Option<Arc<str>>) {
         let step = &self.trial.plan.steps[step];
-        // A note without text marks a time for other steps.
+        // A note without text only marks a time for other steps to refer to.
         if self.done_by.contains_key(&event.id) || (step.action == Action::Note && say.is_none()) {
             return;
         }
@@ -221,7 +221,7 @@ impl<'a> StoryWriter<'a> {
         self.lines.push(StoryLine { step: step.id.clone(), say: say.clone(), ..line.notable() });
     }
 
-    /// Returns `None` if the change needs no new line that is shown.
+    /// Returns `None` if the change needs no new visible line.
     fn line_of_machine(&mut self, event: &Event, change: &MachineEvent) -> Option<StoryLine> {
         use MachineEvent::*;
         Some(match change {
@@ -266,7 +266,7 @@ impl<'a> StoryWriter<'a> {
         line
     }
 
-    /// Returns the line of a fault or its end; `None` if a step's line about links now includes this one.
+    /// Returns the line for a fault or its healing; `None` if it was merged into an existing line of the same step.
     fn line_of_link(&mut self, event: &Event, word: &'static str, what: &str) -> Option<StoryLine> {
         self.break_lines(Some(&event.node));
         let Some((place, text)) = self.links.more(event, word, what, self.lines.len()) else {
@@ -368,7 +368,7 @@ impl<'a> StoryWriter<'a> {
                 let mut text = format!("{partition} up to {end}");
                 if *cut_bytes > 0 {
                     let bytes = words::count(*cut_bytes as usize, "byte");
-                    text.push_str(&format!("; a torn tail of {bytes} cut off"));
+                    text.push_str(&format!("; a torn tail of {bytes} truncated"));
                 }
                 line(event, "recovers", text)
             }
@@ -436,7 +436,7 @@ impl<'a> StoryWriter<'a> {
                 Some(line(event, "✗ handler", text).tone(Tone::Bad))
             }
             EventKind::Program(ProgramEvent::Uncertain { about, reason }) => {
-                // A program may be uncertain about each of its records. The first one says why.
+                // A program may report the same uncertainty for every record; show only the first.
                 if self.uncertain.insert((event.node.clone(), *about)) {
                     self.push(line(event, "? unclear", reason).tone(Tone::Doubt).notable());
                 }
@@ -475,14 +475,15 @@ impl<'a> StoryWriter<'a> {
                 return None;
             }
             Revoked { partitions } if !partitions.is_empty() => {
-                line(event, "gives up", words::partitions(partitions))
+                line(event, "revokes", words::partitions(partitions))
             }
             Lost { partitions } => {
                 line(event, "✗ loses", words::partitions(partitions)).tone(Tone::Bad)
             }
             ReadsFrom { partition, broker } => {
-                let text =
-                    format!("{partition} from {broker}, in its own rack, on its leader's word");
+                let text = format!(
+                    "{partition} from {broker}, in its own rack, as directed by the leader"
+                );
                 line(event, "reads", text)
             }
             LeftGroup { reason } => {
@@ -490,7 +491,7 @@ impl<'a> StoryWriter<'a> {
                 line(event, "leaves", reason).tone(Tone::Doubt)
             }
             WentSilent { reason } => {
-                let text = format!("{reason}; its group keeps it until its session ends");
+                let text = format!("{reason}; its group keeps it until its session expires");
                 line(event, "is silent", text).tone(Tone::Doubt)
             }
             Error { name, message } => {
@@ -498,7 +499,7 @@ impl<'a> StoryWriter<'a> {
                 line(event, "! error", text).tone(Tone::Bad)
             }
             CommitEnded { outcome: Outcome::Failed { error }, offsets, .. } => {
-                let text = format!("{} refused: {error}", words::reach(offsets, self.naming));
+                let text = format!("{} rejected: {error}", words::reach(offsets, self.naming));
                 line(event, "✗ commit", text).tone(Tone::Bad)
             }
             CommitEnded { outcome: Outcome::Unknown { error }, offsets, .. } => {
@@ -509,13 +510,13 @@ impl<'a> StoryWriter<'a> {
         })
     }
 
-    /// Handles a position: it is part of a join shortly before it, or else gets a text of its own.
+    /// Handles a new position: it is appended to a recent join, or else gets its own line.
     fn hear_position(&mut self, event: &Event, place: &str, why: PositionReason) {
         let why = format!(" ({})", why.to_string().replace('-', " "));
         let join = self.joins.get(&event.node).map(|&index| &mut self.lines[index]);
         if let Some(join) = join.filter(|join| event.at - join.at < SETTLING) {
             let text = &mut join.text;
-            // Positions with the same reason share it.
+            // Consecutive positions with the same reason state it once.
             if text.ends_with(&why) {
                 text.truncate(text.len() - why.len());
                 text.push_str(&format!(", {place}{why}"));
@@ -524,7 +525,7 @@ impl<'a> StoryWriter<'a> {
             }
             return;
         }
-        // A new position disturbs no round.
+        // A new position does not interrupt a round.
         let text = format!("reads from {place}{why}");
         self.joins.insert(event.node.clone(), self.lines.len());
         self.push(line(event, "position", text).notable());
@@ -544,7 +545,7 @@ impl<'a> StoryWriter<'a> {
         group.and_then(|group| group.effects.get(effect)).is_some_and(|it| it.is_alternative)
     }
 
-    /// Handles the undisturbed round of a consumer's loop.
+    /// Handles the routine events of a consumer's poll loop.
     fn hear_round(&mut self, event: &Event) {
         match &event.kind {
             EventKind::Program(ProgramEvent::Polled { records }) if !records.is_empty() => {

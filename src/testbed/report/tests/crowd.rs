@@ -45,7 +45,7 @@ fn rounds_merge_between_faults_and_the_disturbed_one_is_told_in_detail() {
     assert_snapshot!(plain(&story(&report(&trial(3, &lines)), &look())));
 }
 
-/// Returns the lines that contain the words.
+/// Returns the lines that contain `name`.
 fn lines_of<'t>(text: &'t str, name: &str) -> Vec<&'t str> {
     text.lines().map(str::trim).filter(|line| line.contains(name)).collect()
 }
@@ -87,7 +87,7 @@ fn a_loop_of_errors_is_told_a_few_times_and_fits_on_a_page() {
     let lines = (0..200).map(turn).collect::<String>() + "b1 crashes\nstuck the limit of 1m";
     let story = plain(&story(&report(&trial(3, &lines)), &look()));
     assert!(story.lines().count() < 80, "{story}");
-    for told in ["of turn 0\n", "of turn 2\n", "✗ CRASH", "✗ STUCK", "lines left out. --html"] {
+    for told in ["of turn 0\n", "of turn 2\n", "✗ CRASH", "✗ STUCK", "lines omitted; --html"] {
         assert!(story.contains(told), "{told}: {story}");
     }
 }

@@ -1,4 +1,4 @@
-//! Tests the output for programs.
+//! Tests the machine-readable output: JSON lines and traces.
 
 use std::sync::Arc;
 
@@ -71,9 +71,9 @@ fn a_damaged_trace_is_refused_with_its_line() {
     let trace = write_trace(&sample::lesson(), &origin());
     let cut: String = trace.lines().take(5).map(|line| format!("{line}\n")).collect();
     let error = |text: &str| read_trace(text.as_bytes()).unwrap_err().to_string();
-    assert!(error(&cut).contains("line 1: the trace is cut off"));
+    assert!(error(&cut).contains("line 1: the trace is truncated"));
     assert!(error("").contains("empty"));
-    assert!(error("{}").starts_with("line 1: no header"));
+    assert!(error("{}").starts_with("line 1: not the header"));
     let newer = trace.replacen(r#""retrial-trace":1"#, r#""retrial-trace":2"#, 1);
     assert!(error(&newer).contains("reads version 1, not 2"));
 }

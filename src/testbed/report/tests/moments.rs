@@ -15,7 +15,7 @@ fn row(picture: &Picture, event: retrial_history::EventId, table: &str, name: &s
     cells.iter().map(|cell| cell.map_or('~', Cell::letter)).collect()
 }
 
-/// Returns the lesson with what the broker did.
+/// Returns the lesson's trial, with the broker's events added.
 fn lesson() -> Trial {
     let restart = "billing/1 starts 5 committed";
     let lines = sample::COMMITTED_FIRST.replace(restart, &format!("{restart}\nwait 50"));

@@ -1,4 +1,4 @@
-//! Tests the pages for people.
+//! Tests the terminal reports.
 
 use std::time::Duration;
 

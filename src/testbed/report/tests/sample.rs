@@ -39,7 +39,7 @@ pub(crate) fn plan() -> Plan {
     (*scenario.unwrap_or_else(|problems| panic!("{problems}")).plan).clone()
 }
 
-/// The group committed 5, the member died with 2 in hand, and its replacement continued at 5.
+/// The group committed 5, the member crashed while processing 2, and its replacement continued at 5.
 pub(crate) const COMMITTED_FIRST: &str = "
     shop acks 0..9
     shop is-done
@@ -64,7 +64,7 @@ pub(crate) const COMMITTED_FIRST: &str = "
     left state Stable
     left committed 10";
 
-/// A retry doubled a record, sends failed, a step never fired, and the trial made no progress.
+/// A retry duplicated a record, sends failed, a step never fired, and the trial made no progress.
 const WRECKED: &str = "
     shop sends shop#0 shop#1 shop#2 shop#3
     shop suffers network-partition shop -> b1
@@ -86,7 +86,7 @@ const WRECKED: &str = "
     log 0..1 2=shop#0 3=shop#1
     left committed 3";
 
-/// Returns a trial of the plan with this history, and what the checkers say of it.
+/// Returns a checked trial of the plan with this history.
 pub(crate) fn trial(plan: Plan, lines: &str) -> Trial {
     let history = history_of(lines);
     Trial {

@@ -1,4 +1,4 @@
-//! Tests sweeps: sums over seeds.
+//! Tests the aggregation of sweeps.
 
 use std::{sync::Arc, time::Duration};
 
@@ -25,7 +25,7 @@ fn with_seed(trial: Trial, seed: u64) -> Trial {
     Trial { seed, ..trial }
 }
 
-/// Returns the summary of a sweep of one plan that took so many seconds.
+/// Returns the summary of a sweep of one plan with this duration.
 fn summary(tally: &Tally, seconds: u64) -> String {
     let all = [(tally, &origin())];
     plain(&sweep_summary(all.into_iter(), Duration::from_secs(seconds), &look()))
@@ -67,7 +67,7 @@ fn a_sweep_lists_every_failing_seed_by_cause_the_worst_first() {
     let mut tally = Tally::new(Arc::new(sample::plan()), None);
     for seed in 1..=30 {
         let mut trial = match seed {
-            // Stuck behind many failures that are less bad.
+            // These stall, and come after many less severe failures.
             12 | 29 => sample::wreck(),
             _ => sample::lesson(),
         };

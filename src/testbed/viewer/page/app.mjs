@@ -1,4 +1,4 @@
-// The page: one run, the moment that is looked at, and below it everything else about the run.
+// The page: one run, its current event, and below that the details of the run.
 
 import { html, render, useEffect, useMemo, useRef, useState } from "preact";
 import { data, t } from "data";
@@ -11,7 +11,7 @@ import { Finding, Verdicts } from "verdicts";
 
 const runs = data.runs.map((one) => new Run(one));
 
-/** Returns the event with which a run opens: the moment that shows its point. */
+/** Returns the event at which a run opens: its key moment. */
 const opening = (run) => run.scenes[run.opens][0];
 
 const Picture = ({ run, event, all, go }) => {
@@ -27,7 +27,7 @@ const Picture = ({ run, event, all, go }) => {
     };
     const observer = new ResizeObserver(redraw);
     observer.observe(canvas.current.parentElement);
-    // The colours change with the scheme, and on paper.
+    // The canvas must be redrawn when the colour scheme changes, and for printing.
     const media = ["(prefers-color-scheme: dark)", "print"].map((query) => matchMedia(query));
     media.forEach((one) => one.addEventListener("change", redraw));
     return () => {
@@ -36,18 +36,18 @@ const Picture = ({ run, event, all, go }) => {
     };
   }, [run]);
   useEffect(() => timeline.current.show({ all, event }), [run, all, event]);
-  const label = t("Timeline of the run {}. The list below says the same in words.", run.name);
+  const label = t("Timeline of the run {}. The list below has the same information as text.", run.name);
   return html`<div class="picture"><canvas ref=${canvas} role="img" aria-label=${label}></canvas></div>`;
 };
 
-/** The story as the terminal tells it, or every event. */
+/** The timeline as the terminal shows it, or every event. */
 const Story = ({ run, event, all, go }) => {
   const list = useRef(null);
   const lines = all
     ? run.events.map(([at], index) => [index, at, run.says(index)])
     : run.story.map(([index, at, , lane, word, text]) => [index, at, `${run.lanes[lane] ?? ""} ${word} ${text}`]);
   const now = lines.findLastIndex(([index]) => index <= event);
-  // A long list shows what is near.
+  // The full list is long, so only the events near the current one are rendered.
   const from = all ? Math.max(0, now - 60) : 0;
   const shown = all ? lines.slice(from, now + 60) : lines;
   useEffect(() => {
@@ -78,7 +78,7 @@ const Output = ({ run }) => {
   </section>`;
 };
 
-/** Another run at its own moment. */
+/** A second run for comparison, at its own key moment. */
 const Other = ({ other }) => html`<section class="other">
   <h2>${other.name}</h2>
   <p>${other.about ?? data.summary}</p>
@@ -88,8 +88,8 @@ const Other = ({ other }) => html`<section class="other">
 </section>`;
 
 const HELP = [
-  "This is the record of one run of a simulated Kafka cluster, not an animation of how it should be. It opens at the moment that matters. → goes on, ← goes back, and Home goes to the start.",
-  "Each partition has a row for each copy of its log, with the offsets, and one for each group that reads it. Below them is the whole run: a line for each machine, from left to right. Quiet times are drawn shorter. Click anything to go to its moment. Hold Shift and scroll in the picture to see more of it, and drag it.",
+  "This is a recording of one run of a simulated Kafka cluster, not an illustration. It opens at the key moment. Press → to go forward, ← to go back, and Home to go to the start.",
+  "Each partition has a row for each replica, showing its offsets, and one for each group that reads it. Below them is the timeline of the whole run, with a lane for each machine; idle periods are compressed. Click an event to go to it. Hold Shift and scroll to zoom the timeline, and drag to pan.",
 ];
 
 const App = () => {
@@ -104,7 +104,7 @@ const App = () => {
     const at = (index) => run.scenes[Math.min(Math.max(index, 0), run.scenes.length - 1)][0];
     const next = (now) => at(scene(now) + 1);
     const back = (now) => (run.scenes[scene(now)][0] < now ? at(scene(now)) : at(scene(now) - 1));
-    // A remote control for slides sends PageDown and PageUp.
+    // A presentation remote sends PageDown and PageUp.
     const moves = { ArrowRight: next, PageDown: next, ArrowLeft: back, PageUp: back, Home: () => at(0), End: () => at(Infinity) };
     const press = (pressed) => {
       const isTyping = pressed.target.matches?.("select, input");
@@ -123,7 +123,7 @@ const App = () => {
   };
   // The output may be long, and does not change with the moment.
   const output = useMemo(() => run.printed.length > 0 && html`<${Output} run=${run} />`, [run]);
-  const name = (one) => (one.name === "base" ? t("the lesson itself") : one.name);
+  const name = (one) => (one.name === "base" ? t("the base scenario") : one.name);
   const options = runs.map((one, index) => html`<option key=${index} value=${index}>${name(one)}</option>`);
   return html`<main>
     <header>
@@ -141,7 +141,7 @@ const App = () => {
           <${Story} ...${{ run, event, all, go }} />
         </section>
         <section>
-          <h2>${t("What the guarantees say")}</h2>
+          <h2>${t("Verdicts")}</h2>
           <${Verdicts} ...${{ run, event, go }} />
         </section>
       </div>
@@ -158,7 +158,7 @@ const App = () => {
       </div>
       ${beside >= 0 && html`<${Other} other=${runs[beside]} />`}
       <footer>
-        <p>${t("To repeat this run:")} <code>${run.result.reproduce}</code></p>
+        <p>${t("To reproduce this run:")} <code>${run.result.reproduce}</code></p>
         <p>${t("{}, trace {}", run.head.engine, run.result.digest)}</p>
       </footer>
     </div>

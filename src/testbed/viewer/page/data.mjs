@@ -1,8 +1,8 @@
-// What the page shows, and its own texts in its language.
+// The data embedded in the page, and the translation of the scripts' own texts.
 
 export const data = JSON.parse(document.getElementById("data").textContent);
 
-/** Returns a text in the page's language, with the values at its places: `t("{} of {}", 1, 2)`. */
+/** Translates a text and fills its placeholders: `t("{} of {}", 1, 2)`. */
 export const t = (text, ...values) => {
   let next = 0;
   const value = (_, place) => values[place === "" ? next++ : +place];

@@ -1,10 +1,10 @@
-// The page of `retrial play`: a scenario's text, and beside it the run that the text describes.
+// The page of `retrial play`: a scenario's text, next to the run that it produces.
 
 import { html, render, useEffect, useRef, useState } from "preact";
 import { data } from "data";
-import { GONE, Shown, ask, useRuns } from "play";
+import { GONE, Shown, post, useRuns } from "play";
 
-/** The text with its line numbers. Lines with mistakes are marked. */
+/** The text with its line numbers. Lines with errors are marked. */
 const Editor = ({ text, change, problems, area }) => {
   const numbers = useRef(null);
   const bad = new Set(problems.map((problem) => problem.line));
@@ -13,16 +13,16 @@ const Editor = ({ text, change, problems, area }) => {
     <ol ref=${numbers} aria-hidden="true">
       ${text.split("\n").map((_, index) => html`<li key=${index} class=${bad.has(index + 1) ? "bad" : ""}>${index + 1}</li>`)}
     </ol>
-    <textarea ref=${area} aria-label="Text of the scenario" spellcheck="false" wrap="off" value=${text}
+    <textarea ref=${area} aria-label="Scenario text" spellcheck="false" wrap="off" value=${text}
       onInput=${(event) => change(event.target.value)} onScroll=${scroll}></textarea>
   </div>`;
 };
 
-/** The mistakes of the text. A click goes to the place. */
+/** The errors in the text. A click moves the cursor to the error. */
 const Problems = ({ text, problems, area }) => {
   const go = ({ line, column }) => {
     const lines = text.split("\n");
-    // A column counts characters, of which some take two places in a text of JavaScript.
+    // Columns count code points, but JavaScript strings are indexed by UTF-16 code units.
     const inside = [...lines[line - 1]].slice(0, column - 1).join("");
     const place = [...lines.slice(0, line - 1), inside].join("\n").length;
     area.current.focus();
@@ -40,19 +40,19 @@ const Problems = ({ text, problems, area }) => {
 
 const App = () => {
   const [text, setText] = useState(data.text);
-  const [kept, setKept] = useState(data.text);
+  const [saved, setSaved] = useState(data.text);
   const { page, problems, state, say } = useRuns(text, data.text);
   const area = useRef(null);
-  const keep = async () => {
-    const answer = await ask("/keep", JSON.stringify([kept, text]));
-    if (answer?.ok) setKept(text);
-    else say(answer ? await answer.text() : GONE);
+  const save = async () => {
+    const response = await post("/save", JSON.stringify([saved, text]));
+    if (response?.ok) setSaved(text);
+    else say(response ? await response.text() : GONE);
   };
   useEffect(() => {
     const press = (event) => {
       if (!(event.ctrlKey || event.metaKey) || event.key !== "s") return;
       event.preventDefault();
-      keep();
+      save();
     };
     document.addEventListener("keydown", press);
     return () => document.removeEventListener("keydown", press);
@@ -61,8 +61,8 @@ const App = () => {
     <section>
       <nav>
         <b>${data.file}</b>
-        <button disabled=${text === kept} onClick=${keep}>Keep the file</button>
-        <button disabled=${text === data.text} onClick=${() => setText(data.text)}>Start again</button>
+        <button disabled=${text === saved} onClick=${save}>Save</button>
+        <button disabled=${text === data.text} onClick=${() => setText(data.text)}>Revert</button>
         <output aria-live="polite">${state}</output>
       </nav>
       <${Problems} ...${{ text, problems, area }} />

@@ -1,23 +1,23 @@
-// The page of a game: its settings as fields, and beside them the run that they make.
+// The page of a game: its settings as form fields, next to the run that they produce.
 
 import { html, render, useEffect, useRef, useState } from "preact";
 import { data } from "data";
-import { GONE, Shown, ask, useRuns } from "play";
+import { GONE, Shown, post, useRuns } from "play";
 
 /** The number of seeds that one request runs. */
 const AT_ONCE = 50;
 
 const isSame = (one, other) => JSON.stringify(one) === JSON.stringify(other);
 
-/** Returns the changes as `--set` has them, one in each line. */
+/** Returns the changes in the syntax of `--set`, one per line. */
 const linesOf = (changed) => changed.map(([key, value]) => `${key}=${JSON.stringify(value)}`).join("\n");
 
-/** Returns what a field may hold for this value. */
+/** The form field that suits the type of a value. */
 const Field = ({ id, value, choices, change }) => {
   const choose = (now, set) => html`<select id=${id} value=${String(now)} onChange=${(it) => set(it.target.value)}>
     ${[...new Set([...choices, String(now)])].map((one) => html`<option key=${one} value=${one}>${one}</option>`)}
   </select>`;
-  // Kafka writes some numbers as words, like acks=1.
+  // A field yields a string, but a numeric setting such as acks=1 must stay a number.
   const alike = (text) => (typeof value === "number" && text !== "" && !isNaN(text) ? +text : text);
   if (typeof value === "boolean") {
     return html`<input id=${id} type="checkbox" checked=${value} onChange=${(it) => change(it.target.checked)} />`;
@@ -60,20 +60,20 @@ const Settings = ({ values, set }) => {
 const Judge = ({ lines, isAllowed, show }) => {
   const [progress, setProgress] = useState("");
   const [isRunning, setRunning] = useState(false);
-  const asked = useRef(0);
+  const generation = useRef(0);
   useEffect(() => {
-    asked.current += 1;
+    generation.current += 1;
     setProgress("");
   }, [lines]);
   const judge = async () => {
-    const number = asked.current;
+    const number = generation.current;
     for (let from = data.first; from <= data.last; from += AT_ONCE) {
       const upto = Math.min(from + AT_ONCE - 1, data.last);
       setProgress(html`seeds ${from} to ${upto} of ${data.last} …`);
-      const answer = await ask(`/seeds?first=${from}&last=${upto}`, lines);
-      if (asked.current !== number) return;
-      if (!answer?.ok) return setProgress(answer ? await answer.text() : GONE);
-      const failed = await answer.json();
+      const response = await post(`/seeds?first=${from}&last=${upto}`, lines);
+      if (generation.current !== number) return;
+      if (!response?.ok) return setProgress(response ? await response.text() : GONE);
+      const failed = await response.json();
       if (failed.length) {
         const [{ seed, why }] = failed;
         return setProgress(html`<b class="wrong">✗ Seed ${seed} fails.</b>${" "}

@@ -1,20 +1,20 @@
-// What the pages of `retrial play` share: they ask for a run, and show its page.
+// Shared by the pages of `retrial play`: requests a run from the server, and shows its page.
 
 import { html, useEffect, useRef, useState } from "preact";
 
-/** Milliseconds without a change after which a run begins. */
+/** The debounce delay between the last edit and a run, in milliseconds. */
 const PAUSE = 700;
 
-export const GONE = "retrial play has ended";
+export const GONE = "retrial play has stopped";
 
-/** Asks `retrial play`, which refuses requests without this header. */
-export const ask = (path, body, signal) =>
+/** Sends a request to `retrial play`, which requires this header. Resolves to null if it fails. */
+export const post = (path, body, signal) =>
   fetch(path, { method: "POST", headers: { "X-Retrial": "play" }, body, signal }).catch(() => null);
 
-/** Runs a text whenever it changes. Returns the page of the run, the text's mistakes, and what the run is. */
+/** Runs a text whenever it changes. Returns the page of the run, the errors in the text, and a status line. */
 export const useRuns = (text, first) => {
   const [shown, setShown] = useState({ page: "", problems: [], state: "running …" });
-  /** Ends the last request, because nobody waits for its answer any more. */
+  /** Aborts the previous request, whose response is obsolete. */
   const last = useRef(new AbortController());
   const say = (change) => setShown((now) => ({ ...now, ...change }));
 
@@ -22,18 +22,18 @@ export const useRuns = (text, first) => {
     last.current.abort();
     const { signal } = (last.current = new AbortController());
     say({ state: "running …" });
-    const answer = await ask(seed === undefined ? "/run" : `/run?seed=${seed}`, text, signal);
+    const response = await post(seed === undefined ? "/run" : `/run?seed=${seed}`, text, signal);
     if (signal.aborted) return;
-    if (!answer) return say({ state: GONE });
-    if (answer.status === 422) {
-      const problems = await answer.json();
-      const count = `${problems.length} ${problems.length === 1 ? "mistake" : "mistakes"}`;
-      return say({ problems, state: `${count}: this is still the last good run` });
+    if (!response) return say({ state: GONE });
+    if (response.status === 422) {
+      const problems = await response.json();
+      const count = `${problems.length} ${problems.length === 1 ? "error" : "errors"}`;
+      return say({ problems, state: `${count}; showing the last valid run` });
     }
-    const page = await answer.text().catch(() => "");
+    const page = await response.text().catch(() => "");
     if (signal.aborted) return;
     const blob = new Blob([page], { type: "text/html" });
-    const state = seed === undefined ? "this is the run" : `this is seed ${seed}`;
+    const state = seed === undefined ? "up to date" : `showing seed ${seed}`;
     say({ page: URL.createObjectURL(blob), problems: [], state });
   };
   useEffect(() => {

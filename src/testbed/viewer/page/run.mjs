@@ -1,6 +1,6 @@
 // One run as the page shows it. Its tables change with its events.
 
-/** Returns how many columns are shown: none behind a gap in which all rows are empty yet. */
+/** Returns how many columns are shown: none after a gap beyond which all rows are still empty. */
 const endOf = (columns, rows) => {
   const filled = Math.max(0, ...rows.map((row) => row.cells.trimEnd().replace(/[~ ]+$/, "").length));
   const gap = columns.indexOf(null, filled);
@@ -21,12 +21,12 @@ export class Run {
   }
 
   forget() {
-    /** The number of changes that the present rows include. */
+    /** The number of changes that have been applied to the current rows. */
     this.upto = 0;
     this.now = this.tables.map((table) => ({ note: "", exists: false, rows: table.rows.map(() => null) }));
   }
 
-  /** Returns the tables after an event: those that exist then, each with its present rows. */
+  /** Returns the tables after an event: those that exist then, each with its current rows. */
   after(event) {
     if (this.upto > 0 && this.changes[this.upto - 1][0] > event) this.forget();
     for (; this.upto < this.changes.length && this.changes[this.upto][0] <= event; this.upto += 1) {
@@ -51,7 +51,7 @@ export class Run {
     return Math.max(0, this.scenes.findLastIndex(([at]) => at <= event));
   }
 
-  /** Returns an event in words. */
+  /** Describes an event. */
   says(event) {
     const [, lane, text] = this.events[event];
     return `${this.lanes[lane] ?? ""} ${text}`.trim();

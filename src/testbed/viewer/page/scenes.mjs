@@ -1,4 +1,4 @@
-// A moment for everyone in the room: large tables, one sentence, and the way to the next moment.
+// One key moment, sized for a projector: large tables, a caption, and navigation.
 
 import { html, useEffect, useState } from "preact";
 import { data, t } from "data";
@@ -6,7 +6,7 @@ import { Tables } from "tables";
 import { seconds } from "time";
 import { Finding } from "verdicts";
 
-/** Room that the title, the finding and the sentence take, in pixels. */
+/** The height of the title, the summary and the caption, in pixels. */
 const AROUND = 340;
 
 /** The link to the next lesson of a book. */
@@ -22,7 +22,7 @@ const useHeight = () => {
   return height;
 };
 
-/** The author's question, before anybody knows the answer. */
+/** The lesson's question, shown before the result. */
 const Question = ({ chosen, choose }) => {
   const { ask, options, answer } = data.predict;
   return html`<div class="question">
@@ -47,7 +47,7 @@ const textOf = (run, event, scene) => {
   return [says, ""];
 };
 
-/** Long texts get smaller letters, so that the picture keeps its room. */
+/** Long captions get a smaller font, so that the tables keep their space. */
 const sizeOf = (text) => {
   const length = [...text].reduce((sum, sign) => sum + (sign > "\u2e80" ? 1.8 : 1), 0);
   return length < 130 ? "" : length < 230 ? "long" : "longer";
@@ -61,7 +61,7 @@ export const Scenes = ({ run, event, go }) => {
   const to = (index) => go(run.scenes[Math.min(Math.max(index, 0), last)][0]);
   const [chosen, choose] = useState(0);
   const asks = scene === 0 && isHere && data.predict && run.name === "base";
-  // The summary and the finding would tell the answer.
+  // The summary and the finding would give away the answer.
   const [text, kind] = asks && !chosen ? [t("What do you think?"), ""] : textOf(run, event, scene);
   return html`<section class="scene">
     ${!asks && html`<${Finding} run=${run} />`}

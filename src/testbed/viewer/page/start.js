@@ -1,4 +1,4 @@
-// Gives each module of this page an address, because a page in one file has only its own.
+// Modules can only be imported by URL, so each inline module gets a blob URL in an import map.
 const imports = {};
 for (const module of document.querySelectorAll("script[data-module]")) {
   const text = new Blob([module.textContent], { type: "text/javascript" });

@@ -1,9 +1,9 @@
-// Partitions at one moment: a row for each copy of the log, and for each group that reads it.
+// Partitions at one moment: a row for each replica, and for each group that reads it.
 
 import { html, useLayoutEffect, useRef, useState } from "preact";
 import { t } from "data";
 
-/** Cells that show the same sign everywhere, by their letters. Others show the offset, a name or a number. */
+/** Cells that have a fixed symbol, by cell letter. Others show the offset, a name or a number. */
 const SIGNS = {
   " ": "", "-": "", C: "C", A: "A", k: "✓", x: "✗", s: "…", f: "✗", d: "…", u: "✗", m: "✗", 1: "✓",
 };
@@ -22,7 +22,7 @@ const Cell = ({ letter, offset, name, meaning, isMark }) => {
   return html`<td class="${classOf(letter)}${mark}" title=${title}><i>${text}</i></td>`;
 };
 
-/** Rows whose machine or group says enough. */
+/** Rows that are labelled by their machine or group alone. */
 const USUAL = new Set(["log", "processed"]);
 
 const nameOf = ({ of, what, kind }) => (USUAL.has(kind) ? of : `${of} ${what}`.trim());
@@ -57,10 +57,10 @@ const Table = ({ table, meanings }) => {
   </table>`;
 };
 
-/** The cells that need a word of explanation, as they occur now. */
+/** The legend of the cells that are currently visible. */
 const Legend = ({ tables, meanings, leftOut }) => {
   const letters = tables.flatMap((table) => table.rows.flatMap((row) => [...row.cells]));
-  // All numbers mean the same.
+  // All counts share one entry.
   const told = new Map(letters.filter((one) => meanings[one]).map((one) => [meanings[one], one]));
   return html`<p class="legend">
     ${[...told].map(([meaning, letter]) => {
@@ -72,21 +72,21 @@ const Legend = ({ tables, meanings, leftOut }) => {
 };
 
 const [LARGEST, SMALLEST] = [130, 15];
-/** The room between two cells, and between two tables. */
+/** The spacing between two cells, and between two tables. */
 const [GAP, APART] = [3, 36];
 
-/** The sizes of letters, as the style sheet has them. */
+/** The font sizes; they must match the style sheet. */
 const lettersOf = (cell) => Math.min(Math.max(cell * 0.4, 16), 38);
 
 const measure = document.createElement("canvas").getContext("2d");
 
-/** Returns the width of the longest text, for letters of one pixel. */
+/** Returns the width of the longest text, at a font size of one pixel. */
 const longest = (texts, weight) => {
   measure.font = `${weight} 100px ${getComputedStyle(document.body).fontFamily}`;
   return Math.max(0, ...texts.map((text) => measure.measureText(text).width / 100));
 };
 
-/** Returns the largest size of a cell with which all tables fit into a place. */
+/** Returns the largest cell size at which all tables fit into the given space. */
 const fit = (tables, width, height) => {
   const boxes = tables.map(({ name, note, columns, rows }) => ({
     names: longest(rows.map(nameOf), 600),
@@ -114,7 +114,7 @@ const fit = (tables, width, height) => {
 /** The part of a sheet of A4 that the tables get, in pixels. */
 const PAPER = [1010, 330];
 
-/** Shows tables as large as the room allows. */
+/** Shows tables as large as the space allows. */
 export const Tables = ({ run, event, height }) => {
   const { meanings, leftOut } = run;
   const tables = run.after(event);

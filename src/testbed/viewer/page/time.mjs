@@ -1,11 +1,11 @@
-// The horizontal axis. Quiet times take little room, because most of a run is waiting.
+// The horizontal axis. Idle periods are compressed, because most of a run is spent waiting.
 
 const MILLISECOND = 1e6;
 
 /** The largest number of knots of a scale. More of them would make each frame slow. */
 const KNOTS = 400;
 
-/** The room of a gap between two events, in no unit: it grows with the logarithm of its length. */
+/** The relative width of a gap between two events, which grows with the logarithm of its duration. */
 const room = (nanoseconds) => 1 + Math.log2(1 + nanoseconds / MILLISECOND);
 
 /** Returns a scale from virtual time to `0..width`, for events at these ascending times. */

@@ -1,4 +1,4 @@
-// The whole run in one picture: a line for each machine, the story on it, and faults as bands.
+// The whole run on a canvas: a lane for each machine with its events, and faults as bands.
 
 import { foldedScale, seconds } from "time";
 
@@ -17,7 +17,7 @@ export class Timeline {
     this.zoom = d3
       .zoom()
       .scaleExtent([1, 5000])
-      // The wheel moves the page, unless a key is held.
+      // The wheel scrolls the page; it zooms only with a modifier key.
       .filter((event) => (event.type === "wheel" ? event.ctrlKey || event.shiftKey : !event.button))
       .on("zoom", ({ transform }) => {
         this.transform = transform;
@@ -26,7 +26,7 @@ export class Timeline {
     d3.select(canvas).call(this.zoom).on("dblclick.zoom", null).on("click", (event) => this.click(event));
   }
 
-  /** Shows the story, or all events and messages, with one event as the present moment. */
+  /** Shows the timeline's lines, or all events and messages, and marks the current event. */
   show({ all, event }) {
     if (this.all !== all) {
       this.all = all;
@@ -73,7 +73,7 @@ export class Timeline {
     return HEAD + (lane + 0.5) * LANE;
   }
 
-  /** Moves the picture if the present moment is outside it. */
+  /** Pans the view if the current event is outside it. */
   reveal() {
     if (!this.width) return;
     const [at] = this.run.events[this.event];
@@ -158,7 +158,7 @@ export class Timeline {
     context.globalAlpha = 1;
   }
 
-  /** Draws the story as bars with their first words, or events as dots. */
+  /** Draws the timeline's lines as labelled bars, or events as dots. */
   drawMarks(context, color) {
     const [usual, bad, text] = ["event", "bad", "text"].map(color);
     context.font = this.font(12);

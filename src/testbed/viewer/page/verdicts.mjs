@@ -4,7 +4,7 @@ import { html } from "preact";
 import { t } from "data";
 import { seconds } from "time";
 
-/** The result of the run in plain words, in the tone of its worst verdict. */
+/** The result of the run in plain language, in the tone of its worst verdict. */
 export const Finding = ({ run }) => {
   const [worst] = run.verdicts.length > 0 ? toneOf(run.verdicts[0]) : ["doubt"];
   const tone = worst === "good" && !run.result.passed ? "doubt" : worst;
@@ -28,7 +28,7 @@ const Cause = ({ violations: [violation, ...rest], isFolded, event, go }) => htm
   <p class="remedy">→ ${violation.bug} ${violation.remedy}</p>
 </details>`;
 
-/** The tone of a result. A broken guarantee is never green, even where the scenario shows just that. */
+/** The tone of a result. A violation is never green, even if the scenario expects it. */
 const toneOf = (one) => {
   if (one.verdict === "violated") return ["bad", "✗"];
   if (one.verdict === "unknown") return ["doubt", "?"];
