@@ -10,7 +10,8 @@ use std::{
 use crate::bug::{Bug, planted};
 
 /// The files and folders that a build reads. Cargo finds `.cargo` above the copy.
-const COPIED: [&str; 6] = ["Cargo.toml", "Cargo.lock", "src", "sims", "tests", "scenarios"];
+const COPIED: [&str; 7] =
+    ["Cargo.toml", "Cargo.lock", "build.rs", "src", "sims", "tests", "scenarios"];
 /// The crate that gets the switch. All crates with bugs import it.
 const TYPES: &str = "src/kafka/types";
 
