@@ -41,35 +41,36 @@ macro_rules! campaigns {
     };
 }
 
+// The name of the test, the campaign, and its number of seeds.
 campaigns! {
-    safe_settings_keep_their_promises: "delivery" 250;
-    acknowledged_records_outlive_the_machines_that_took_them: "replication" 100;
-    acknowledged_records_outlive_a_disk_that_is_lost: "replication-isr-request" 40;
+    safe_settings_keep_their_guarantees: "delivery" 250;
+    acknowledged_records_survive_broker_failures: "replication" 100;
+    acknowledged_records_survive_a_lost_disk: "replication-isr-request" 40;
     a_cluster_heals_after_unclean_elections: "replication-unclean" 30;
-    acknowledged_records_outlive_one_loss_of_power: "disks" 50;
-    synced_records_outlive_the_power_of_all: "disks-all" 40;
+    acknowledged_records_survive_one_power_loss: "disks" 50;
+    synced_records_survive_a_cluster_wide_power_loss: "disks-all" 40;
     replicas_agree_after_all_machines_lose_power: "disks-unsynced" 40;
-    synced_records_outlive_followers_that_lose_power_while_they_cut_their_logs: "disks-truncated" 40;
-    committed_metadata_outlives_the_controllers_that_wrote_it: "quorum" 50;
+    synced_records_survive_a_power_loss_during_truncation: "disks-truncated" 40;
+    committed_metadata_survives_controller_failures: "quorum" 50;
     nodes_catch_up_from_snapshots: "quorum-snapshots" 15;
-    one_send_is_one_record_in_the_order_of_sends: "producers" 50;
+    idempotent_producers_write_each_record_once_and_in_order: "producers" 50;
     a_new_partition_keeps_the_order_of_sends: "new-partitions" 40;
-    transactions_are_whole_and_pipelines_exactly_once: "transactions" 50;
-    overlapping_transactions_stay_whole_in_small_compacted_logs: "transactions-crowded" 30;
+    transactions_are_atomic_and_pipelines_exactly_once: "transactions" 50;
+    overlapping_transactions_stay_atomic_in_small_compacted_logs: "transactions-crowded" 30;
     clients_keep_their_guarantees_while_topics_change: "maintenance" 60;
     topics_change_while_brokers_are_down: "maintenance-crashes" 40;
-    groups_keep_their_promises_while_members_come_and_go: "groups" 70;
-    share_groups_keep_the_promises_of_a_queue: "queues" 30;
-    records_stay_in_a_storm: "stress-replication" 30;
-    producers_tell_the_truth_in_a_storm: "stress-producers" 30;
-    cleanup_removes_only_what_it_may_in_a_storm: "stress-cleanup" 30;
-    transactions_stay_whole_in_a_storm: "stress-transactions" 30;
-    replaced_producers_do_no_harm_in_a_storm: "stress-zombies" 30;
-    late_requests_do_no_harm_in_a_storm: "stress-late-requests" 30;
-    pipelines_stay_exactly_once_while_members_hand_over: "stress-pipeline-stalls" 20;
-    pipelines_stay_exactly_once_in_a_storm: "stress-pipelines" 30;
-    groups_process_every_record_in_a_storm: "stress-groups" 30;
-    classic_groups_process_every_record_in_a_storm: "stress-classic-groups" 30;
-    share_groups_process_every_record_in_a_storm: "stress-queues" 30;
-    metadata_stays_in_a_storm: "stress-quorum" 30;
+    groups_keep_their_guarantees_while_members_come_and_go: "groups" 70;
+    share_groups_keep_queue_semantics: "queues" 30;
+    records_survive_under_stress: "stress-replication" 30;
+    send_results_are_accurate_under_stress: "stress-producers" 30;
+    cleanup_removes_only_what_it_may_under_stress: "stress-cleanup" 30;
+    transactions_stay_atomic_under_stress: "stress-transactions" 30;
+    zombie_producers_are_fenced_under_stress: "stress-zombies" 30;
+    late_requests_do_no_harm_under_stress: "stress-late-requests" 30;
+    pipelines_stay_exactly_once_while_members_stall: "stress-pipeline-stalls" 20;
+    pipelines_stay_exactly_once_under_stress: "stress-pipelines" 30;
+    groups_process_every_record_under_stress: "stress-groups" 30;
+    classic_groups_process_every_record_under_stress: "stress-classic-groups" 30;
+    share_groups_process_every_record_under_stress: "stress-queues" 30;
+    metadata_survives_under_stress: "stress-quorum" 30;
 }
