@@ -7,6 +7,8 @@ use std::{env, os::unix::fs::symlink};
 
 use tempfile::TempDir;
 
+use crate::clients::environment::python;
+
 const CHECKOUT: &str = env!("CARGO_MANIFEST_DIR");
 
 /// An empty working directory with a link to the checkout's scenarios, and `retrial` on the `PATH`.
@@ -111,12 +113,11 @@ fn junitparser_reads_a_report() {
     let run = "retrial run scenarios/lessons/20-acks-1-leader-loss.scenario.toml --variant base \
                --set producers.shop.config.acks=all --seeds 1..=2 --junit junit.xml";
     assert_eq!(shell.try_run(run).status.code(), Some(1));
-    shell.run("python3 -m venv venv && venv/bin/pip install --quiet junitparser==4.0.2");
     let script = "import junitparser
 for suite in junitparser.JUnitXml.fromfile('junit.xml'):
     for case in suite:
         for it in case.result:
             print(case.classname, case.name, type(it).__name__, 'reproduce  retrial run' in it.text)";
-    let (out, _) = shell.run(&format!("venv/bin/python -c \"{script}\""));
+    let (out, _) = shell.run(&format!("'{}' -c \"{script}\"", python().display()));
     assert_eq!(out, "20-acks-1-leader-loss base Failure True\n");
 }

@@ -45,7 +45,7 @@ pub(super) enum Verb {
     /// Reduce a failing trial to a smaller scenario with the same anomaly and cause
     #[command(after_help = sections("shrink"))]
     Shrink(Shrink),
-    /// Find the moment after which a failing trial can hardly avoid its anomaly
+    /// Find the point of no return of a failing trial, by forking it at several times
     ///
     /// The trial is replayed up to several points in time and continued from each with different random choices. The
     /// point of no return is where most of these forks fail.

@@ -32,7 +32,7 @@ pub const ENVIRONMENT: &[(&str, &str)] = &[
 /// A description and a command line.
 type Example = (&'static str, &'static str);
 
-/// Returns the sections of a command. `retrial` stands for the top level.
+/// Returns the sections of a command. The top level is named `retrial`.
 pub(super) fn sections(command: &str) -> String {
     let mut text = "Examples:\n".to_owned();
     for (what, line) in examples(command) {

@@ -214,7 +214,7 @@ impl<'a> Strip<'a> {
         line
     }
 
-    /// Returns the offsets to show; `None` stands for a gap.
+    /// Returns the offsets to show; `None` marks a gap.
     fn columns(&self) -> Vec<Option<Offset>> {
         let all: Vec<Offset> = self.offsets().collect();
         if self.shown_end().0 - self.start.0 <= SHORT {
