@@ -8,7 +8,7 @@ consumer = Consumer({
     "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"],
     "group.id": "billing",
     "auto.offset.reset": "earliest",
-    # poll() would count an order as done when it returns it, and close() would commit that.
+    # By default poll() stores the offset as it returns an order, and close() commits it.
     "enable.auto.offset.store": False,
 })
 consumer.subscribe(["orders"])

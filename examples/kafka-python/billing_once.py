@@ -15,7 +15,7 @@ consumer = KafkaConsumer(
 )
 for record in consumer:
     order = record.value.decode()
-    # After a crash the same record comes again. Its place in the log names the charge, so the service knows it.
+    # A crash causes redelivery. The record's position in the log is the key by which the service deduplicates.
     key = f"{record.topic}-{record.partition}@{record.offset}"
     headers = {"Idempotency-Key": key}
     requests.post("http://payments/charges", json={"order": order}, headers=headers, timeout=10).raise_for_status()

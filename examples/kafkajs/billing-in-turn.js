@@ -14,7 +14,7 @@ async function main() {
   await consumer.subscribe({ topic: 'orders', fromBeginning: true });
   await consumer.run({
     eachBatch: async ({ batch }) => {
-      // forEach() waits for no promise, and kafkajs commits the batch when eachBatch returns.
+      // forEach() does not await promises, and kafkajs commits the batch when eachBatch returns.
       for (const { value } of batch.messages) {
         await charge(value.toString());
       }

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* Sends an order again that did not reach the broker in time. */
+/* Resends an order that did not reach the broker in time. */
 static void delivered(rd_kafka_t *producer, const rd_kafka_message_t *order, void *opaque) {
     if (order->err)
         rd_kafka_producev(producer, RD_KAFKA_V_TOPIC("orders"), RD_KAFKA_V_VALUE(order->payload, order->len),

@@ -26,7 +26,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         });
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    // A task ends with its program, whatever it was doing.
+    // Unfinished tasks are dropped when main() returns.
     sends.join_all().await;
     Ok(())
 }

@@ -19,7 +19,7 @@ func main() {
 		kgo.ConsumeTopics("orders"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.DisableAutoCommit(),
-		// Nobody takes over a partition while its orders are being charged.
+		// No other member can take over a partition while its orders are being charged.
 		kgo.BlockRebalanceOnPoll(),
 	)
 	if err != nil {

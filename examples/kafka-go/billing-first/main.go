@@ -25,7 +25,7 @@ func main() {
 			log.Fatal(err)
 		}
 		charge(order)
-		// FetchMessage leaves the commit to us. ReadMessage has committed before it returns.
+		// FetchMessage leaves the commit to us. ReadMessage commits before it returns.
 		if err := orders.CommitMessages(context.Background(), order); err != nil {
 			log.Fatal(err)
 		}

@@ -21,7 +21,7 @@ func (billing) Cleanup(sarama.ConsumerGroupSession) error { return nil }
 
 func (billing) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
 	for order := range claim.Messages() {
-		// The mark of a later order would cover this one, so there is no later one before it is charged.
+		// Marking a later order would also mark this one, so retry until it is charged.
 		for err := charge(order); err != nil; err = charge(order) {
 			log.Printf("%s is not charged yet: %v", order.Value, err)
 			time.Sleep(time.Second)

@@ -6,7 +6,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
 
 /** Writes a debit and a credit in each transaction. It commits 300 transactions and aborts 300, in turn. */
 public class Transfers {
-    /** The arguments are the ends before which it calls flush(): commit, abort, or both. */
+    /** The arguments say when to call flush(): before commit, before abort, or both. */
     public static void main(String[] flushesBefore) throws Exception {
         Map<String, Object> settings = Map.of(
             "bootstrap.servers", System.getenv("KAFKA_BOOTSTRAP_SERVERS"),

@@ -22,7 +22,7 @@ public class Billing {
         payments.post().uri("/charges").body(order).retrieve().toBodilessEntity();
     }
 
-    /** Tries each order until it works. By default Spring goes on to the next one after ten tries. */
+    /** Retries each order until it succeeds. By default Spring skips it after ten attempts. */
     @Bean
     DefaultErrorHandler tryForever() {
         return new DefaultErrorHandler(new FixedBackOff(1000, FixedBackOff.UNLIMITED_ATTEMPTS));
