@@ -54,7 +54,7 @@ fn the_error_of_an_unknown_name_lists_the_known_ones() {
     let set = |set: &str, parts: &[&str]| refused(&["run", &file, "--set", set], parts);
     set("producers.shop.config.akcs=all", &["`akcs`", "--set:1:1", "did you mean `acks`?"]);
     set("producers.shop.config.acks=2", &["--set:1:28", "expected one of all, -1, 0, 1"]);
-    set("producers.nobody.records=1", &["[producers.nobody]", "there are: shop"]);
+    set("producers.nobody.records=1", &["[producers.nobody]", "defined in this file: shop"]);
     set("groups.billing.members=1", &["the scenario has no groups"]);
     set("nonsense", &["expected a dotted key", "--set producers.shop.config.acks=all"]);
     refused(&["explain", "qqqqqqqq"], &["nothing is named `qqqqqqqq`", "lists all names"]);

@@ -347,7 +347,7 @@ is = 10
              undo producers.shop.app.exit\nproducers.shop.config.acks=maybe\nhm\nquit\n",
         );
         assert_eq!(exit, Exit::NotAsExpected, "{out}");
-        let parts = ["`producers.shop.records` is no setting", "one change too many", "`maybe`"];
+        let parts = ["`producers.shop.records` is not a setting", "one change too many", "`maybe`"];
         assert_has(&out, &parts);
         assert!(out.contains("\n0 of 1 changes> "), "{out}");
     }

@@ -1,4 +1,4 @@
-//! The actions of steps.
+//! Step actions: faults, their repairs, and application and admin operations.
 
 use std::{fmt, str::FromStr};
 
@@ -13,32 +13,32 @@ use super::settings::{consumer_settings, settings, topic_settings};
 use super::written::{Written, written};
 use super::{ConfigMap, SeekTo, Span, Step};
 
-/// A machine, by its name (`b1`, `c1`, `shop`, `billing/2`) or by the role that it has when the step fires.
+/// A machine, identified by name (`b1`, `c1`, `shop`, `billing/2`) or by the role it has when the step fires.
 ///
-/// A step does not fire if no machine has the role when the step is due, for example if a partition has no leader.
-/// Steps that wait for it do not fire either. As with every step that does not fire, a scenario's trial then fails.
-/// Drawn plans ignore this, because their faults may miss.
+/// If no machine has the role at that time (for example, the partition has no leader), the step does not fire, and
+/// neither do the steps that wait for it. An unfired step fails a scenario's trial. It does not fail a generated plan,
+/// whose faults are allowed to miss.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[allow(missing_docs)]
 pub enum NodeRef {
     Name(String),
-    /// Leader of a partition: `leader:orders-0`.
+    /// The leader of a partition: `leader:orders-0`.
     Leader(TopicPartition),
-    /// The broker that coordinates a group, or the transactions of a producer or member: `coordinator:billing`.
+    /// The group coordinator of a group, or the transaction coordinator of a producer or member: `coordinator:billing`.
     Coordinator(String),
     /// The active controller: `controller`.
     Controller,
-    /// The first follower of a partition in the order of its replicas: `follower:orders-0`.
+    /// The first follower in the partition's replica list: `follower:orders-0`.
     Follower(TopicPartition),
     /// All followers of a partition, in sync or not: `followers:orders-0`.
     Followers(TopicPartition),
     /// All in-sync replicas of a partition, the leader first: `isr:orders-0`.
     Isr(TopicPartition),
-    /// The first controller that is not active: `standby`.
+    /// The first standby controller: `standby`.
     Standby,
     /// All controllers: `voters`.
     Voters,
-    /// The machines on which an earlier step acted: `step:kill`.
+    /// The machines that an earlier step acted on: `step:kill`.
     Step(String),
 }
 
@@ -66,12 +66,12 @@ impl fmt::Display for NodeRef {
     }
 }
 
-/// The roles that need a partition, a group or a step: `leader:orders-0`.
+/// The roles that take a partition, a group or a step as their argument: `leader:orders-0`.
 const ROLES: [&str; 6] = ["leader", "follower", "followers", "isr", "coordinator", "step"];
 
 fn partition(text: &str) -> Result<TopicPartition, String> {
     TopicPartition::try_from(text.to_owned())
-        .map_err(|_| format!("`{text}` is not a partition, like orders-0"))
+        .map_err(|_| format!("`{text}` is not a partition: expected a name like orders-0"))
 }
 
 impl FromStr for NodeRef {
@@ -94,7 +94,9 @@ impl FromStr for NodeRef {
             "isr" => NodeRef::Isr(partition(of)?),
             "coordinator" => NodeRef::Coordinator(of.to_owned()),
             "step" => NodeRef::Step(of.to_owned()),
-            _ => return Err(format!("unknown role `{role}`: known are {}", ROLES.join(", "))),
+            _ => {
+                return Err(format!("unknown role `{role}`: expected one of {}", ROLES.join(", ")));
+            }
         })
     }
 }
@@ -109,7 +111,7 @@ impl Written for NodeRef {
 
 written!(NodeRef as text);
 
-/// A link between two machines, one way or both ways: `b1 -> b2`, `b1 <-> b2`.
+/// A network link between two machines, in one or both directions: `b1 -> b2`, `b1 <-> b2`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct Link {
@@ -133,7 +135,9 @@ impl Written for Link {
             (Some((from, to)), _) => (from, to, true),
             (None, Some((from, to))) => (from, to, false),
             (None, None) => {
-                return Err(format!("`{text}` is not a link, like \"b1 -> b2\" or \"b1 <-> b2\""));
+                return Err(format!(
+                    "`{text}` is not a link: expected \"b1 -> b2\" or \"b1 <-> b2\""
+                ));
             }
         };
         Ok(Link { from: from.trim().parse()?, to: to.trim().parse()?, both_ways })
@@ -142,7 +146,7 @@ impl Written for Link {
 
 written!(Link as text);
 
-/// `links = ["b1 <-> b2"]`, `links = "all"`, or all links of a machine: `node = "b1"`.
+/// A set of links: `links = ["b1 <-> b2"]`, `links = "all"`, or all links of one machine: `node = "b1"`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum Links {
@@ -191,7 +195,7 @@ impl Serialize for Links {
     }
 }
 
-/// Milliseconds to move a clock by: `"2s"`, or `"-2s"` to move it back.
+/// Serde format of a signed clock offset in milliseconds: `"2s"` or `"-2s"`.
 mod shift {
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
 
@@ -207,68 +211,74 @@ mod shift {
         let (sign, length) = text.strip_prefix('-').map_or((1, text.as_str()), |back| (-1, back));
         let length: Span = length.parse().map_err(D::Error::custom)?;
         let millis = i64::try_from(length.0.as_millis());
-        millis.map(|millis| sign * millis).map_err(|_| D::Error::custom("too long"))
+        millis.map(|millis| sign * millis).map_err(|_| D::Error::custom("the duration is too long"))
     }
 }
 
-/// A fault, the end of one, or an action of an application or an operator. A fault with `lasts` ends by itself.
+/// What a step does: inject a fault, repair one, or act as an application or an operator. A fault with `lasts` is
+/// repaired automatically.
 ///
-/// The comments are the documentation of scenario files. A key is described where it first occurs.
+/// These doc comments are the user documentation of scenario files. A key that several actions share is documented at
+/// its first occurrence.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, rename_all_fields = "kebab-case")]
 #[allow(missing_docs)]
 pub enum Action {
-    /// Kills the process. The machine's page cache survives, so all written data is there after a restart.
+    /// Kills the process, like SIGKILL. The machine's page cache survives, so everything it wrote is still there after
+    /// a restart.
     Crash {
-        /// A machine or client (b1, billing/2), or a role that one has when the step fires: leader:orders-0,
-        /// follower:orders-0, followers:orders-0, isr:orders-0, coordinator:billing, controller, standby, voters. step:ID
-        /// stands for the machines of an earlier step.
+        /// The machine or client to act on (b1, billing/2), or a role that is resolved when the step fires:
+        /// leader:orders-0, follower:orders-0, followers:orders-0, isr:orders-0, coordinator:billing, controller,
+        /// standby, voters. step:ID selects the machines that an earlier step acted on.
         node: NodeRef,
     },
-    /// Cuts the machine's power. Each unsynced page may survive, be lost, or be partly written.
+    /// Cuts the machine's power. Each page that was not synced may survive, be lost, or be torn.
     PowerLoss { node: NodeRef },
-    /// Starts the machine's program again.
+    /// Restarts the machine's process.
     Restart { node: NodeRef },
-    /// Pauses the whole process with its timers, for the time in `for` or until `resume`.
+    /// Suspends the whole process, including its timers, as SIGSTOP or a long GC pause does. Lasts for the time in
+    /// `for`, or until `resume`.
     Pause {
         node: NodeRef,
-        /// How long it lasts.
+        /// How long the fault lasts.
         #[serde(rename = "for")]
         lasts: Option<Span>,
     },
-    /// Ends a pause.
+    /// Resumes a paused process.
     Resume { node: NodeRef },
-    /// A member's handler hangs for the time in `for`. The client's own tasks, such as heartbeats, go on.
+    /// Blocks a member's record handler for the time in `for`. The client's background work, such as heartbeats,
+    /// continues.
     Stall {
         node: NodeRef,
         #[serde(rename = "for")]
         lasts: Span,
     },
-    /// A member's handler fails on its current record. `app.on-error` says how the loop reacts.
+    /// Makes a member's handler throw on its current record. `app.on-error` determines how the poll loop reacts.
     Throw { node: NodeRef },
-    /// A reader calls seek() for all of its partitions, before its next poll.
+    /// Makes a reader call seek() on all of its partitions before its next poll.
     Seek {
         node: NodeRef,
-        /// The new position or committed offset: "beginning", "end", an offset, or a time of the trial like "90s".
+        /// The new position or committed offset: "beginning", "end", an offset, or a time since the start of the trial,
+        /// such as "90s".
         to: SeekTo,
     },
-    /// Starts a producer, a group, one member or a reader. `node` names it.
+    /// Starts the producer, group, member or reader that `node` names.
     Start {
         /// A producer, a group, a member or a reader.
         #[serde(rename = "node", alias = "actor")]
         actor: String,
     },
-    /// Closes a client, or shuts a broker or controller down cleanly. Other brokers first become the leaders of its
-    /// partitions.
+    /// Closes a client, or shuts a broker or controller down gracefully. A broker first transfers the leadership of its
+    /// partitions (controlled shutdown).
     Stop {
         #[serde(alias = "actor")]
         node: NodeRef,
     },
-    /// Closes a member and starts it again, as a rolling deployment does. `config` is laid over the member's settings in
-    /// the file. If it has `group.protocol`, the file's settings of the other protocol are left out.
+    /// Closes a member and restarts it, as a rolling deployment does. `config` overrides the member's settings in the
+    /// file. If it sets `group.protocol`, the file's settings for the other protocol are dropped.
     Deploy {
         node: NodeRef,
-        /// Settings that a step changes.
+        /// The settings to change.
         #[serde(
             default,
             deserialize_with = "settings",
@@ -277,40 +287,41 @@ pub enum Action {
         #[schemars(schema_with = "consumer_settings")]
         config: ConfigMap,
     },
-    /// The links lose all packets, for the time in `for` or until `heal`. Neither end gets an error.
+    /// Drops all packets on the links, for the time in `for` or until `heal`. Neither end gets an error.
     NetworkPartition {
-        /// Links such as "b1 <-> b2" or "b1 -> b2", or "all". `node` stands for all links of a machine.
+        /// The links to act on, such as "b1 <-> b2" or "b1 -> b2", or "all". Use `node` instead to select all links of
+        /// one machine.
         #[serde(alias = "node")]
         links: Links,
         #[serde(rename = "for")]
         lasts: Option<Span>,
     },
-    /// Packets wait on the links and arrive when the hold ends.
+    /// Queues packets on the links and delivers them when the hold ends.
     Hold {
         #[serde(alias = "node")]
         links: Links,
         #[serde(rename = "for")]
         lasts: Option<Span>,
     },
-    /// Packets arrive later, by the time in `by`.
+    /// Adds the latency in `by` to the links.
     Delay {
         #[serde(alias = "node")]
         links: Links,
-        /// The additional time.
+        /// The additional latency.
         by: Span,
         #[serde(rename = "for")]
         lasts: Option<Span>,
     },
-    /// The links lose each packet with this `probability`. TCP sends them again later.
+    /// Drops each packet on the links with the given `probability`. TCP retransmits it later.
     LosePackets {
         #[serde(alias = "node")]
         links: Links,
-        /// The share of packets that is lost, from 0 to 1.
+        /// The probability that a packet is lost, from 0 to 1.
         probability: f64,
         #[serde(rename = "for")]
         lasts: Option<Span>,
     },
-    /// The links carry at most `bytes-per-second`.
+    /// Limits the bandwidth of the links to `bytes-per-second`.
     Throttle {
         #[serde(alias = "node")]
         links: Links,
@@ -319,98 +330,98 @@ pub enum Action {
         #[serde(rename = "for")]
         lasts: Option<Span>,
     },
-    /// Breaks the open connections over the links. Both ends get an error.
+    /// Resets the open TCP connections on the links. Both ends get an error.
     Reset {
         #[serde(alias = "node")]
         links: Links,
     },
-    /// The network forgets the open connections over the links, as a NAT or a load balancer does: their packets are
-    /// lost for good, and neither end gets an error. New connections work.
+    /// Blackholes the open connections on the links, as a NAT or load balancer does when it drops their state: their
+    /// packets are lost permanently, and neither end gets an error. New connections work.
     ForgetConnections {
         #[serde(alias = "node")]
         links: Links,
     },
-    /// Ends every fault of the links. Forgotten connections stay lost.
+    /// Repairs all faults on the links. Connections lost to `forget-connections` are not restored.
     Heal {
         #[serde(alias = "node")]
         links: Links,
     },
-    /// Syncs take longer, by the time in `by`.
+    /// Makes each fsync slower by the time in `by`.
     SlowDisk {
         node: NodeRef,
         by: Span,
         #[serde(rename = "for")]
         lasts: Option<Span>,
     },
-    /// The disk has no space left.
+    /// Fills the disk, so that writes fail for lack of space.
     FullDisk {
         node: NodeRef,
         #[serde(rename = "for")]
         lasts: Option<Span>,
     },
-    /// Syncs report success, but write nothing to the disk.
+    /// Makes fsync report success without making anything durable.
     LyingDisk {
         node: NodeRef,
         #[serde(rename = "for")]
         lasts: Option<Span>,
     },
-    /// Writes and syncs fail with an I/O error.
+    /// Makes writes and fsyncs fail with an I/O error.
     FailingDisk {
         node: NodeRef,
         #[serde(rename = "for")]
         lasts: Option<Span>,
     },
-    /// Changes bytes of a partition's log on the disk, in the batch that holds the record at `offset`.
+    /// Corrupts a partition's log on disk, in the batch that contains the record at `offset`.
     DamageLog {
         node: NodeRef,
-        /// The partition on which the step acts: orders-0.
+        /// The partition to act on: orders-0.
         #[schemars(with = "String")]
         partition: TopicPartition,
-        /// The offset of a record in the damaged batch.
+        /// The offset of a record in the batch to corrupt.
         offset: i64,
-        /// The kind of damage.
+        /// The kind of corruption.
         #[serde(default)]
         damage: Damage,
     },
-    /// Deletes everything on the disk. The machine must be down.
+    /// Erases the disk, as if it had been replaced. The machine must be down.
     WipeDisk { node: NodeRef },
-    /// Ends every fault of the disk.
+    /// Repairs all faults of the disk.
     HealDisk { node: NodeRef },
-    /// Moves the machine's wall clock by the time in `by`. `-2s` moves it back.
+    /// Moves the machine's wall clock forward by the time in `by`, or back if that is negative: `-2s`.
     Skew {
         node: NodeRef,
-        /// The time to move the clock by: "-2s" moves it back.
+        /// The amount by which the clock moves. "-2s" moves it back.
         #[serde(rename = "by", with = "shift")]
         #[schemars(with = "String")]
         by_ms: i64,
     },
-    /// An operator creates a topic.
+    /// Creates a topic.
     CreateTopic {
-        /// The topic that an operator changes.
+        /// The topic to act on.
         topic: String,
-        /// The number of partitions that the topic then has.
+        /// The topic's partition count after the step.
         #[serde(default = "one_partition")]
         partitions: u32,
-        /// Copies of each partition of a new topic. Without it, `default.replication.factor` applies.
+        /// The replication factor of the new topic. If omitted, `default.replication.factor` applies.
         replication_factor: Option<u32>,
     },
-    /// An operator deletes a topic.
+    /// Deletes a topic.
     DeleteTopic { topic: String },
-    /// An operator adds partitions to a topic. `partitions` is the new total.
+    /// Adds partitions to a topic. `partitions` is the new total.
     AddPartitions { topic: String, partitions: u32 },
-    /// An operator moves a partition to other `replicas`, the preferred leader first.
+    /// Reassigns a partition to `replicas`, with the preferred leader first.
     Reassign {
         #[schemars(with = "String")]
         partition: TopicPartition,
-        /// The brokers to which the partition moves.
+        /// The target replicas of the reassignment.
         replicas: Vec<String>,
     },
-    /// An operator cancels the reassignment of a partition.
+    /// Cancels the ongoing reassignment of a partition.
     CancelReassignment {
         #[schemars(with = "String")]
         partition: TopicPartition,
     },
-    /// An operator asks for a preferred or an unclean `election`, for one partition or for all.
+    /// Triggers a preferred or unclean leader `election`, for one partition or for all.
     Elect {
         #[schemars(with = "Option<String>")]
         partition: Option<TopicPartition>,
@@ -418,62 +429,62 @@ pub enum Action {
         #[serde(default)]
         election: ElectionType,
     },
-    /// An operator sets topic settings while the cluster runs.
+    /// Changes a topic's configuration while the cluster runs.
     AlterConfig {
         topic: String,
-        /// Settings that an operator changes.
+        /// The settings to change.
         #[serde(deserialize_with = "settings")]
         #[schemars(schema_with = "topic_settings")]
         config: ConfigMap,
-        /// True if all other settings of the topic go back to their defaults, as with the older API AlterConfigs.
+        /// If true, all other settings of the topic revert to their defaults, as with the legacy AlterConfigs API.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         replace: bool,
     },
-    /// An operator sets the committed offsets of a group `to` "beginning", "end", an offset, or the first records since a
-    /// time of the trial: "90s". The group must have no members.
+    /// Resets a group's committed offsets `to` "beginning", "end", an offset, or the first records at or after a time
+    /// such as "90s". The group must be empty.
     ResetOffsets {
-        /// The group on which an operator acts.
+        /// The group to act on.
         group: String,
         to: SeekTo,
     },
-    /// An operator deletes a group with its committed offsets. The group must have no members.
+    /// Deletes a group and its committed offsets. The group must be empty.
     DeleteGroup { group: String },
-    /// An operator deletes the offsets that a group has in its topics. The group must have no members.
+    /// Deletes a group's committed offsets for its topics. The group must be empty.
     DeleteOffsets { group: String },
-    /// An operator asks each broker about its topics, groups, transactions and the quorum. The trial ends as a crash if an
-    /// answer contradicts itself.
+    /// Queries each broker about its topics, groups and transactions, and about the quorum. A self-contradictory
+    /// response ends the trial as a crash.
     Describe,
-    /// An operator deletes the records of a partition `before` an offset.
+    /// Deletes a partition's records `before` an offset (DeleteRecords).
     DeleteRecords {
         #[schemars(with = "String")]
         partition: TopicPartition,
-        /// The first offset that stays, or "end" to delete all records.
+        /// The first offset to keep, or "end" to delete all records.
         before: SeekTo,
     },
-    /// A new broker with an empty disk joins the cluster, for example b4 after b1 to b3.
+    /// Adds a broker with an empty disk to the cluster. It takes the next number, for example b4 after b1 to b3.
     AddBroker {
         /// The name of the new broker.
         #[serde(rename = "node")]
         broker: String,
-        /// The rack of a new broker.
+        /// The rack of the new broker.
         rack: Option<String>,
     },
-    /// Only prints its `say`.
+    /// Does nothing except print its `say` in the timeline.
     Note,
 }
 
-/// The part of the cluster on which an action acts.
+/// The target of an action.
 #[derive(Debug)]
 #[allow(missing_docs)]
 pub enum Target<'a> {
     Machine(&'a mut NodeRef),
     Links(&'a mut Links),
-    /// An operator's command, or an actor that a step starts by its name.
+    /// An admin operation, or the start of a client by name.
     None,
 }
 
 impl Action {
-    /// Returns the machine or links on which it acts, so that a caller can check or replace them.
+    /// Returns the machine or links that the action targets, so that the caller can validate or replace them.
     pub fn target(&mut self) -> Target<'_> {
         match self {
             Action::Crash { node }
@@ -506,7 +517,7 @@ impl Action {
         }
     }
 
-    /// Returns the time after which the fault ends, and the action that ends it; `None` for a fault that stays.
+    /// Returns the duration of a temporary fault and the action that repairs it, or `None` for any other action.
     pub fn end(&self) -> Option<(Span, Action)> {
         let (lasts, end) = match self.clone() {
             Action::Pause { node, lasts } => (lasts, Action::Resume { node }),
@@ -526,7 +537,8 @@ impl Action {
 }
 
 impl fmt::Display for Action {
-    /// Writes the action as reports show it: `crash billing/1`.
+    /// Formats the action for reports: `crash billing/1`. The text of a link fault is also recorded in the history, so
+    /// changing it changes digests.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Action::Crash { node } => write!(f, "crash {node}"),
@@ -612,32 +624,32 @@ fn one_partition() -> u32 {
     1
 }
 
-/// The kinds of elections that an operator can ask for.
+/// The type of a requested leader election (KIP-460).
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ElectionType {
-    /// The first replica in the assignment becomes the leader, if it is in sync.
+    /// Elects the first replica of the assignment, if it is in sync.
     #[default]
     Preferred,
-    /// If no in-sync replica is alive, any live replica becomes the leader. The records that it lacks are lost.
+    /// Elects any live replica if no in-sync replica is alive. Records that it lacks are lost.
     Unclean,
 }
 
-/// The change of bytes on a disk.
+/// A kind of on-disk corruption.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Damage {
-    /// One bit of the batch's last record is wrong.
+    /// Flips one bit in the batch's last record.
     #[default]
     FlippedBit,
-    /// The second half of the batch is zeros, as after a write that was only partly done.
+    /// Zeroes the second half of the batch, as an incomplete write would.
     TornWrite,
 }
 
 named!(ElectionType, Damage);
 
 impl Step {
-    /// True if the step only prints its `say`. If such a step does not fire, the trial does not fail.
+    /// True if the step only prints its `say`. Such a step does not fail the trial if it never fires.
     pub fn is_narration(&self) -> bool {
         self.action == Action::Note
     }

@@ -1,4 +1,4 @@
-//! The programs that use the cluster: producers, consumer groups and readers.
+//! The applications that use the cluster: producers, consumer groups and readers.
 
 use std::{borrow::Cow, fmt};
 
@@ -18,13 +18,13 @@ use super::{
     expect::records, trigger::one,
 };
 
-/// A text for each record or member: `{i}` is its number, `{i%4}` the remainder.
+/// A template that is rendered per record or member: `{i}` is its number, and `{i%4}` that number modulo 4.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 #[schemars(inline)]
 pub struct TextTemplate(pub String);
 
-/// The number of the record.
+/// The default renders the record's number.
 impl Default for TextTemplate {
     fn default() -> Self {
         TextTemplate("{i}".to_owned())
@@ -32,8 +32,8 @@ impl Default for TextTemplate {
 }
 
 impl TextTemplate {
-    /// Returns the first unknown placeholder: a word in braces such as `{key}`. Braces around other text, as in JSON,
-    /// are text.
+    /// Returns the first unknown placeholder, such as `{key}`. Braces around anything but a single word, as in JSON,
+    /// are literal text.
     pub fn unknown_placeholder(&self) -> Option<&str> {
         self.0.split('{').skip(1).find_map(|after| {
             let (inside, _) = after.split_once('}')?;
@@ -45,7 +45,7 @@ impl TextTemplate {
         })
     }
 
-    /// Returns the template with the UUID of a producer's record `i` in place of `{uuid}`.
+    /// Replaces `{uuid}` with a UUID derived from the producer's name and the record number `i`.
     pub fn with_uuid(&self, producer: &str, i: u64) -> Cow<'_, Self> {
         if !self.0.contains("{uuid}") {
             return Cow::Borrowed(self);
@@ -55,7 +55,7 @@ impl TextTemplate {
         Cow::Owned(TextTemplate(self.0.replace("{uuid}", &uuid.to_string())))
     }
 
-    /// Returns the text of record `i`.
+    /// Renders the template for record `i`.
     pub fn render(&self, i: u64) -> String {
         let mut text = String::with_capacity(self.0.len() + 8);
         let mut rest = self.0.as_str();
@@ -76,13 +76,13 @@ impl TextTemplate {
     }
 }
 
-/// Splits a text at the first such letter. In a short text this takes half the time of `split_once`.
+/// Splits at the first occurrence of an ASCII character. On short strings this takes half the time of `split_once`.
 fn split(text: &str, letter: u8) -> Option<(&str, &str)> {
     let at = text.as_bytes().iter().position(|byte| *byte == letter)?;
     Some((&text[..at], &text[at + 1..]))
 }
 
-/// Returns the value of `i` or `i%N`, and `None` for any other text.
+/// Evaluates `i` or `i%N`. Returns `None` for anything else.
 fn number(inside: &str, i: u64) -> Option<u64> {
     match inside.strip_prefix('i')? {
         "" => Some(i),
@@ -90,13 +90,13 @@ fn number(inside: &str, i: u64) -> Option<u64> {
     }
 }
 
-/// When an actor starts: `"500ms"`, `{ when = "done", of = "shop" }`, or `"by-step"`.
+/// When a client starts: `"500ms"`, `{ when = "done", of = "shop" }`, or `"by-step"`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum Start {
-    /// At this time since the trial began.
+    /// At this time after the start of the trial.
     At(Span),
-    /// On that actor's `count`-th event of that name.
+    /// On the `count`-th occurrence of `event` at `of`.
     When { event: EventName, of: String, count: u64 },
     /// Only when a step starts it.
     ByStep,
@@ -146,73 +146,75 @@ impl Serialize for Start {
     }
 }
 
-/// A program with a producer.
+/// An application that produces records.
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct ProducerPlan {
-    /// A real program in place of a simulated producer: ["python3", "shop.py"]. It finds the files beside the scenario, and
-    /// the brokers in KAFKA_BOOTSTRAP_SERVERS.
+    /// The command line of a real program that replaces the simulated producer: ["python3", "shop.py"]. Its working
+    /// directory contains the files next to the scenario, and KAFKA_BOOTSTRAP_SERVERS lists the brokers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub program: Option<Command>,
-    /// Environment variables of the program. {member} is its machine's name, and {i} its number.
+    /// Environment variables for the program. {member} expands to its machine name, and {i} to its number.
     #[serde(default, skip_serializing_if = "Environment::is_empty")]
     pub env: Environment,
-    /// The topic that it sends to.
+    /// The topic to produce to.
     pub topic: String,
-    /// The number of records that it sends.
+    /// The number of records to send.
     pub records: u64,
-    /// Time between two sends.
+    /// The interval between sends.
     #[serde(default)]
     pub every: SpanRange,
-    /// Key of each record; {i} is its number, {i%4} the remainder, and {uuid} an id that no other record has.
+    /// The key of each record. {i} expands to the record's number, {i%4} to that number modulo 4, and {uuid} to a
+    /// unique id.
     pub key: Option<TextTemplate>,
-    /// Value of each record, with the same placeholders.
+    /// The value of each record, with the same placeholders as `key`.
     #[serde(default)]
     pub value: TextTemplate,
-    /// True if its records have no value. On a compacted topic such a record, a tombstone, deletes its key.
+    /// If true, the records are tombstones: their value is null, which deletes their key from a compacted topic.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tombstones: bool,
-    /// The partition, instead of the partitioner's choice.
+    /// The partition to send to, bypassing the partitioner.
     pub partition: Option<i32>,
-    /// The client library that it behaves like.
+    /// The client library to simulate.
     #[serde(default)]
     #[schemars(schema_with = "client_library")]
     pub client: ClientLibrary,
-    /// A time, { when = "done", of = "shop" }, or "by-step".
+    /// When it starts: a time, an event such as { when = "done", of = "shop" }, or "by-step".
     #[serde(default)]
     pub start: Start,
-    /// The program around the client.
+    /// The behaviour of the application that uses the client.
     #[serde(default)]
     pub app: ProducerApp,
-    /// Producer settings by Kafka's names.
+    /// Producer configuration, under Kafka's property names.
     #[serde(default, deserialize_with = "settings")]
     #[schemars(schema_with = "producer_settings")]
     pub config: ConfigMap,
 }
 
-/// The program around a producer.
+/// The behaviour of a simulated application that uses a producer.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct ProducerApp {
-    /// True if it calls flush() at the end.
+    /// Whether the application calls flush() after its last send.
     pub flush: bool,
-    /// The time after which flush() returns with records that are not sent: "2s". Without it, flush() waits for all.
+    /// The time after which flush() returns even if records are still unsent: "2s". If omitted, flush() waits for all
+    /// of them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub flush_timeout: Option<Span>,
-    /// Whether it waits for each send.
+    /// Whether the application waits for the result of each send.
     #[serde(rename = "await")]
     pub await_send: AwaitSend,
-    /// The reaction to a failed send.
+    /// How the application reacts to a failed send.
     pub on_error: OnSendError,
-    /// The end of the program.
+    /// How the application exits.
     pub exit: ProducerExit,
-    /// The number of records in a transaction, for a producer with a transactional.id.
+    /// The number of records per transaction, for a producer with a transactional.id.
     #[serde(skip_serializing_if = "is_single")]
     pub records_per_transaction: u64,
-    /// With 3, the program aborts every third transaction.
+    /// Aborts every n-th transaction: 3 aborts every third.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub abort_every: Option<u64>,
-    /// If an error ends the program, a supervisor starts it again after this time: "1s".
+    /// The delay after which a supervisor restarts the application if an error terminates it: "1s".
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restart_after: Option<Span>,
 }
@@ -240,9 +242,9 @@ impl Default for ProducerApp {
 #[serde(rename_all = "kebab-case")]
 #[allow(missing_docs, reason = "a doc line would be part of the schema")]
 pub enum AwaitSend {
-    /// The program waits for the result of each send before the next one.
+    /// Waits for the result of each send before starting the next.
     Each,
-    /// The program does not wait.
+    /// Sends asynchronously, without waiting for results.
     None,
 }
 
@@ -250,11 +252,11 @@ pub enum AwaitSend {
 #[serde(rename_all = "kebab-case")]
 #[allow(missing_docs, reason = "a doc line would be part of the schema")]
 pub enum OnSendError {
-    /// The program ignores the results of its sends.
+    /// Ignores the results of sends.
     Ignore,
-    /// The program stops sending after the first failed send.
+    /// Stops sending after the first failure.
     Stop,
-    /// The program sends the record again. This is a new send, so idempotence does not recognise it.
+    /// Calls send() again for the record. To the client this is a new record, so idempotence does not deduplicate it.
     Resend,
 }
 
@@ -262,10 +264,9 @@ pub enum OnSendError {
 #[serde(rename_all = "kebab-case")]
 #[allow(missing_docs, reason = "a doc line would be part of the schema")]
 pub enum ProducerExit {
-    /// The program calls close(), which first sends all records in the buffer.
+    /// Calls close(), which first sends all buffered records.
     Close,
-    /// The program ends without flush() or close(). The records in the buffer are never sent, and a transaction that
-    /// has not got all of its records stays open.
+    /// Exits without flush() or close(). Buffered records are never sent, and an incomplete transaction stays open.
     Abandon,
 }
 
@@ -273,142 +274,147 @@ pub enum ProducerExit {
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct GroupPlan {
-    /// A real program that each member runs, in place of a simulated consumer: ["python3", "billing.py"]. It finds the
-    /// files beside the scenario, and the brokers in KAFKA_BOOTSTRAP_SERVERS.
+    /// The command line of a real program that each member runs instead of a simulated consumer: ["python3",
+    /// "billing.py"]. Its working directory contains the files next to the scenario, and KAFKA_BOOTSTRAP_SERVERS lists
+    /// the brokers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub program: Option<Command>,
-    /// Environment variables of the program. {member} is its machine's name, with - for /, and {i} its number.
+    /// Environment variables for the program. {member} expands to its machine name, with / replaced by -, and {i} to
+    /// its number.
     #[serde(default, skip_serializing_if = "Environment::is_empty")]
     pub env: Environment,
-    /// How the program shows that it has processed a record: { line = "charged {record}" }, { topic = "invoices" } or
-    /// { call = "POST http://payments/charges" }. In a list of effects, a record needs all of them, or one with
-    /// alternative = true. A record that the program sends on to a topic that it consumes itself, such as a retry topic,
-    /// stays the same piece of work.
+    /// The observable effect which shows that the program has processed a record: a printed line, { line = "charged
+    /// {record}" }; an output record, { topic = "invoices" }; or an HTTP call, { call = "POST http://payments/charges"
+    /// }. If several effects are listed, a record needs all of them, or any one that has alternative = true. A record
+    /// that the program forwards to a topic it also consumes, such as a retry topic, still counts as the same unit of
+    /// work.
     ///
-    /// An effect names the received records whose id it contains. An id is the record's place (orders-0@17), its whole
-    /// value, or a field of its key or value that is different in each record of the topic. Fields are the values in
-    /// JSON, the words of other text, and the strings and integers that binary values show without a schema. An id with
-    /// letters and digits, like order-3 or a UUID, counts anywhere. A number or a plain word could be anything, so it
-    /// counts only if it stands alone or under the id's name ({"id": 3}, order_id=3, "ids": [3, 4]); if the records have a
-    /// field named `id` or after their topic, no other number counts. Several ids side by side are a batch. Its
-    /// records are done in that order, and an element that is twice in a list counts twice.
+    /// An effect is attributed to the received records whose id it contains. A record's id is its coordinates
+    /// (orders-0@17), its whole value, or a field of its key or value that is unique within the topic. Fields are the
+    /// values of JSON, the words of other text, and the strings and integers that can be decoded from binary data
+    /// without a schema. An id that mixes letters and digits, such as order-3 or a UUID, matches anywhere. A bare
+    /// number or plain word is ambiguous, so it matches only on its own or under the id's name ({"id": 3}, order_id=3,
+    /// "ids": [3, 4]). If the records have a field named `id` or named after their topic, no other number matches.
+    /// Adjacent ids form a batch: its records count as processed in that order, and an id that a list contains twice
+    /// counts twice.
     ///
-    /// A second effect of one kind for a record is a repetition, even with another timestamp, counter or UUID. If two
-    /// effects for one delivery differ in a plain word or in a code from the record, they may be parts of the work, such
-    /// as line items, and the verdicts are unknown. Parts that differ only in numbers look like a repetition. For such a
-    /// program, choose an effect that it has once for each record.
+    /// A second effect of the same kind for a record is a duplicate, even if its timestamp, counter or UUID differs. If
+    /// two effects of one delivery differ in a plain word or in a code taken from the record, they may be separate
+    /// parts of the work, such as line items, and the verdicts are unknown. Parts that differ only in numbers look like
+    /// duplicates. For such a program, choose an effect that occurs once per record.
     ///
-    /// If an effect names no record, or can be read in two ways, the verdicts about the group's work are unknown. Then put
-    /// {uuid} into the value and into the effect, or name the field with the key `id`. That key is needed if a second field
-    /// always has the id of a received record too, as in {"id": 7, "source": 8}. The verdicts are also unknown if {*}
-    /// matches words that may mean a failure, as in "ERROR not charged 4" beside "INFO charged 3".
+    /// If an effect matches no record or is ambiguous, the verdicts on the group's processing are unknown. To fix that,
+    /// put {uuid} in both the value and the effect, or name the id field with the key `id`. That key is required if a
+    /// second field always contains the id of a received record too, as in {"id": 7, "source": 8}. The verdicts are
+    /// also unknown if {*} matches words that may indicate a failure, as in "ERROR not charged 4" next to "INFO charged
+    /// 3".
     #[serde(default, skip_serializing_if = "Effects::is_empty")]
     pub effect: Effects,
     /// The topics that the group subscribes to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub topics: Vec<String>,
-    /// A regular expression in place of `topics`: "orders-.*". The group reads each topic whose whole name matches, also
-    /// if a step creates it. Classic members look for such topics every metadata.max.age.ms, and kafkajs only when it
-    /// starts. With group.protocol = "consumer" the coordinator looks for them.
+    /// A regular expression to subscribe to instead of `topics`: "orders-.*". The group consumes every topic whose full
+    /// name matches, including topics that a step creates. Classic members discover new topics every
+    /// metadata.max.age.ms, and kafkajs only at startup. With group.protocol = "consumer", the coordinator evaluates
+    /// the pattern.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pattern: Option<String>,
-    /// Makes it a share group (KIP-932), a queue: its members read the same partitions, and acknowledge single records.
-    /// The table has the settings of the group itself, by Kafka's names.
+    /// Makes the group a share group (KIP-932), which works like a queue: members read the same partitions and
+    /// acknowledge individual records. The table holds the group-level configuration, under Kafka's property names.
     #[serde(default, deserialize_with = "some_settings", skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "group_settings")]
     pub share: Option<ConfigMap>,
-    /// The machine names of the members: `billing/1`, `billing/2`. A file has their number, or a list of names.
+    /// The members, as a count or a list of names. Their machines are named `billing/1`, `billing/2`, and so on.
     #[schemars(schema_with = "members")]
     pub members: Vec<String>,
-    /// The client library that its members behave like.
+    /// The client library that the members simulate.
     #[serde(default)]
     #[schemars(schema_with = "client_library")]
     pub client: ClientLibrary,
-    /// A time, { when = "done", of = "shop" }, or "by-step".
+    /// When it starts: a time, an event such as { when = "done", of = "shop" }, or "by-step".
     #[serde(default)]
     pub start: Start,
-    /// The program around the client.
+    /// The behaviour of the application that uses the client.
     #[serde(default)]
     pub app: App,
-    /// The producer that each member has as well.
+    /// A producer that each member runs alongside its consumer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub producer: Option<MemberProducer>,
-    /// Settings of every member; {i} is the member's number.
+    /// Consumer configuration of all members, under Kafka's property names. {i} expands to the member's number.
     #[serde(default, deserialize_with = "settings")]
     #[schemars(schema_with = "consumer_settings")]
     pub config: ConfigMap,
-    /// Settings of single members, by name. They override the group's.
+    /// Configuration of individual members, by name. It overrides the group's.
     #[serde(default, rename = "member", skip_serializing_if = "IndexMap::is_empty")]
     #[schemars(schema_with = "member_settings")]
     pub member_config: IndexMap<String, MemberPlan>,
 }
 
-/// The producer of a group's member, for `effect = "produce"` and for transactions.
+/// The producer of a group member, used by `effect = "produce"` and by transactions.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct MemberProducer {
-    /// The topic that it sends to.
+    /// The topic to produce to.
     pub topic: String,
-    /// Producer settings by Kafka's names. {i} is the member's number. In transactional.id, {start} is the number of the
-    /// process: each restart then has an id of its own.
+    /// Producer configuration, under Kafka's property names. {i} expands to the member's number. In transactional.id,
+    /// {start} expands to the number of the process, which gives each restart a different id.
     #[serde(default, deserialize_with = "settings")]
     #[schemars(schema_with = "producer_settings")]
     pub config: ConfigMap,
 }
 
-/// The settings of one member.
+/// The configuration of one member.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MemberPlan {
-    /// Consumer settings by Kafka's names.
+    /// Consumer configuration, under Kafka's property names.
     #[serde(default, deserialize_with = "settings")]
     pub config: ConfigMap,
 }
 
-/// A consumer that calls `assign()` and `seek()` and is no member of a group.
+/// A standalone consumer, which calls `assign()` and `seek()` instead of joining a group.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct ReaderPlan {
-    /// The partitions that it reads: orders-0.
+    /// The partitions to read: orders-0.
     #[schemars(with = "Vec<String>")]
     pub assign: Vec<TopicPartition>,
-    /// The offset at which it starts: "beginning", "end", a number, a time of the trial like "90s", or a table by
-    /// partition.
+    /// The starting position: "beginning", "end", an offset, a time since the start of the trial such as "90s", or a
+    /// table of these by partition.
     #[serde(default)]
     #[schemars(schema_with = "anything")]
     pub seek: IndexMap<TopicPartition, SeekTo>,
-    /// The group for which it commits offsets.
+    /// The group.id under which it commits offsets.
     pub group_id: Option<String>,
-    /// The client library that it behaves like.
+    /// The client library to simulate.
     #[serde(default)]
     #[schemars(schema_with = "client_library")]
     pub client: ClientLibrary,
-    /// A time, { when = "done", of = "shop" }, or "by-step".
+    /// When it starts: a time, an event such as { when = "done", of = "shop" }, or "by-step".
     #[serde(default)]
     pub start: Start,
-    /// The program around the client.
+    /// The behaviour of the application that uses the client.
     #[serde(default)]
     pub app: App,
-    /// Consumer settings by Kafka's names.
+    /// Consumer configuration, under Kafka's property names.
     #[serde(default, deserialize_with = "settings")]
     #[schemars(schema_with = "consumer_settings")]
     pub config: ConfigMap,
 }
 
-/// An offset, one end of the log, or the first record since a time of the trial: `2`, `"beginning"`, `"end"`, `"90s"`.
+/// A position in a log: `2`, `"beginning"`, `"end"`, or a time since the start of the trial such as `"90s"`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum SeekTo {
     Beginning,
     End,
     Offset(i64),
-    /// The first record whose timestamp is not before this time, or the end of the log.
+    /// The first record with a timestamp at or after this time, or the end of the log if there is none.
     Time(Span),
 }
 
 impl Written for SeekTo {
-    const EXPECTED: &'static str =
-        "an offset, \"beginning\", \"end\", or a time of the trial like \"90s\"";
+    const EXPECTED: &'static str = "an offset, \"beginning\", \"end\", or a time like \"90s\"";
 
     fn from_text(text: &str) -> Result<Self, String> {
         match text {
@@ -416,7 +422,7 @@ impl Written for SeekTo {
             "end" => Ok(SeekTo::End),
             time => match time.parse() {
                 Ok(time) => Ok(SeekTo::Time(time)),
-                Err(_) => Err(format!("expected {}, found text", Self::EXPECTED)),
+                Err(_) => Err(format!("`{time}` is not a position: expected {}", Self::EXPECTED)),
             },
         }
     }
@@ -448,36 +454,37 @@ impl Serialize for SeekTo {
     }
 }
 
-/// The program around a consumer.
+/// The behaviour of a simulated application that uses a consumer.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct App {
-    /// The calls of the loop, in order. They decide the delivery semantics.
+    /// The steps of the poll loop, in order. The order determines the delivery semantics.
     #[serde(rename = "loop")]
     pub steps: Vec<LoopStep>,
-    /// Time that the handler takes for a record.
+    /// The time that the handler spends on each record.
     pub process: SpanRange,
-    /// The number of tasks that process handed-off records.
+    /// The number of worker tasks that process records after a hand-off.
     #[serde(skip_serializing_if = "is_one")]
     pub workers: u32,
-    /// The effect of a processed record.
+    /// The side effect of processing a record.
     pub effect: EffectKind,
-    /// The reaction of the loop when a call or the handler fails.
+    /// How the poll loop reacts when a client call or the handler fails.
     pub on_error: OnError,
-    /// With on-error = "retry": how often the handler tries a record before the loop goes on with the next one. Without
-    /// it, it tries for ever.
+    /// With on-error = "retry", the number of attempts after which the loop skips a record. If omitted, it retries
+    /// forever.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub attempts: Option<u32>,
-    /// Records on which the handler fails every time: orders-0@3.
+    /// Poison records, on which the handler always fails: orders-0@3.
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "records")]
     pub fails_on: Vec<RecordAt>,
-    /// The records or the time between two commits of the loop: 100, or "5s". Without it, the loop commits each time.
+    /// The minimum number of records, or the minimum time, between commits: 100, or "5s". If omitted, every commit step
+    /// of the loop commits.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub commit_every: Option<CommitEvery>,
-    /// True if it commits before close(), even after an error.
+    /// Whether the application commits before close(), even after an error.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub commit_on_close: bool,
-    /// If an error ends the program, a supervisor starts it again after this time: "1s".
+    /// The delay after which a supervisor restarts the application if an error terminates it: "1s".
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restart_after: Option<Span>,
 }
@@ -503,7 +510,7 @@ impl Default for App {
     }
 }
 
-/// The least number of records, or the least time, between two commits of one member.
+/// The minimum number of records, or the minimum time, between two commits of one member.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum CommitEvery {
@@ -540,39 +547,42 @@ impl Serialize for CommitEvery {
 pub enum LoopStep {
     /// Calls poll(), which returns a batch of records, or one record in librdkafka.
     Poll,
-    /// Takes the next record of `for record in consumer`. For kafka-python only.
+    /// Takes the next record from the iterator, as in `for record in consumer`. kafka-python only.
     Next,
-    /// Processes all records of the batch, one after the other.
+    /// Processes all records of the batch sequentially.
     Process,
-    /// Calls commitSync(), which covers all records that the client has returned.
+    /// Calls commitSync(), which covers every record that the client has returned.
     Commit,
-    /// Calls commitAsync(), which covers the same records. The loop does not wait for the answer.
+    /// Calls commitAsync(), which covers every record that the client has returned, and does not wait for the response.
     CommitAsync,
-    /// In the loop over the batch: processes a record, then calls commit(), which covers the whole batch.
+    /// For each record of the batch: processes it, then calls commit(), which covers the whole batch.
     #[serde(rename = "process+commit")]
     ProcessThenCommit,
-    /// In the loop over the batch: processes a record, then commits its offset + 1.
+    /// For each record of the batch: processes it, then commits its offset + 1.
     #[serde(rename = "process+commit-record")]
     ProcessThenCommitRecord,
-    /// Processes the batch in another task. Meanwhile the loop polls on with its partitions paused, so a handler may take
-    /// longer than max.poll.interval.ms.
+    /// Processes the batch in a separate task while the loop keeps polling with its partitions paused, so the handler
+    /// may take longer than max.poll.interval.ms.
     ProcessWhilePolling,
-    /// Counts the batch as done, so that the next commit covers it. For librdkafka with enable.auto.offset.store=false.
+    /// Stores the batch's offsets so that the next commit covers them. For librdkafka with
+    /// enable.auto.offset.store=false.
     StoreOffsets,
-    /// The handler gets the whole batch at once (`eachBatch`): if it fails, the whole batch comes again. For kafkajs only.
+    /// Passes the whole batch to the handler (`eachBatch`). If the handler fails, the whole batch is redelivered.
+    /// kafkajs only.
     ProcessBatch,
-    /// Gives the batch to worker tasks and polls again. A commit may then cover unfinished records.
+    /// Hands the batch to worker tasks and polls again, so a commit may cover records that are still being processed.
     HandOff,
-    /// Calls beginTransaction() of the member's producer.
+    /// Calls beginTransaction() on the member's producer.
     BeginTransaction,
-    /// Calls sendOffsetsToTransaction() with the offsets behind the batch. They are committed with the transaction.
+    /// Calls sendOffsetsToTransaction() with the offset after the batch's last record in each partition. These offsets
+    /// are committed atomically with the transaction.
     SendOffsets,
     /// Calls commitTransaction().
     CommitTransaction,
 }
 
 impl LoopStep {
-    /// True if the step commits offsets, by itself or in a transaction.
+    /// True if the step commits offsets, directly or as part of a transaction.
     pub fn commits(self) -> bool {
         use LoopStep::*;
         matches!(
@@ -581,50 +591,52 @@ impl LoopStep {
         )
     }
 
-    /// True if the step is a call of a transactional producer.
+    /// True if the step calls a transactional producer.
     pub fn is_transactional(self) -> bool {
         use LoopStep::{BeginTransaction, CommitTransaction, SendOffsets};
         matches!(self, BeginTransaction | SendOffsets | CommitTransaction)
     }
 }
 
-/// The effect of a processed record in the sink.
+/// The side effect of processing a record, as recorded in the group's sink.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum EffectKind {
-    /// Each processing adds an entry to the sink, so a repetition is visible.
+    /// Appends an entry to the sink each time, so duplicates are visible.
     Append,
-    /// The sink has one entry for each topic, partition and offset. A repetition overwrites it.
+    /// Writes one entry per topic, partition and offset, so a duplicate overwrites the original (an idempotent effect).
     Upsert,
-    /// The member's producer sends a record. In a transaction, the effect counts once the transaction is committed.
+    /// Sends a record with the member's producer. Inside a transaction, the effect counts only once the transaction
+    /// commits.
     Produce,
-    /// Processing has no effect.
+    /// Has no side effect.
     None,
 }
 
-/// The reaction of the loop when a call of the client or the handler fails.
+/// How the poll loop reacts when a client call or the handler fails.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum OnError {
-    /// The process dies without closing its client.
+    /// Exits without closing the client.
     Crash,
-    /// The program calls close() and ends. With auto-commit, close() commits all returned records.
+    /// Calls close() and exits. With auto-commit, close() commits every record that was returned.
     Close,
-    /// The loop goes on with the next record.
+    /// Skips the record and continues with the next.
     Skip,
-    /// The loop tries the same again. kafkajs does so by itself: five times, with longer and longer pauses, and then it
-    /// joins its group again.
+    /// Retries the failed operation. kafkajs does this by itself: it retries five times with increasing backoff, and
+    /// then rejoins its group.
     Retry,
-    /// The program logs the error and polls again, as many programs do.
+    /// Logs the error and polls again, as many applications do.
     PollAgain,
-    /// The program calls abortTransaction(), moves the consumer back to the committed offsets, and polls again. A fatal
-    /// error, such as fencing, ends the process.
+    /// Calls abortTransaction(), rewinds the consumer to the committed offsets, and polls again. A fatal error, such as
+    /// fencing, terminates the process.
     Abort,
-    /// The same, but the consumer goes on behind the records of the aborted transaction.
+    /// Calls abortTransaction() and polls again without rewinding, so the consumer continues after the records of the
+    /// aborted transaction.
     AbortWithoutRewind,
-    /// A member of a share group releases the record, so that it is delivered again, and goes on with the next one.
+    /// In a share group: releases the record for redelivery and continues with the next.
     Release,
-    /// A member of a share group rejects the record, so that it is never delivered again, and goes on with the next one.
+    /// In a share group: rejects the record, so that it is never redelivered, and continues with the next.
     Reject,
 }
 
@@ -636,7 +648,7 @@ fn members(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "type": ["integer", "array"] })
 }
 
-/// [`ClientLibrary`] belongs to the clients, which have no schemas.
+/// Refers to a hand-written definition, because [`ClientLibrary`] lives in a crate that does not derive schemas.
 fn client_library(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "$ref": "#/$defs/ClientLibrary" })
 }

@@ -1,4 +1,4 @@
-//! The few things that a plan cannot ask of Apache Kafka's own brokers.
+//! The few parts of a plan that cannot run on Apache Kafka's own brokers.
 
 use std::fmt;
 
@@ -7,7 +7,8 @@ use retrial_config::SMALLEST_SEGMENT;
 
 use crate::{EventName, GroupPlan, Plan, Start, Trigger};
 
-/// The sizes of segments that Kafka 4 bounds, with their least values (KIP-1030). Those of other topics have a way around it.
+/// Segment size settings for which Kafka 4 enforces a minimum (KIP-1030), with that minimum in bytes. For ordinary
+/// topics the minimum can be bypassed.
 const SEGMENTS: [(&str, i64); 4] = [
     ("metadata.log.segment.bytes", 8 << 20),
     ("offsets.topic.segment.bytes", SMALLEST_SEGMENT),
@@ -18,20 +19,20 @@ const SEGMENTS: [(&str, i64); 4] = [
 /// A part of a plan that cannot run on Apache Kafka.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Obstacle {
-    /// The part.
+    /// Where it is in the plan.
     pub part: Part,
-    /// The reason, which does not name the part.
+    /// Why it cannot run. The text does not name the part.
     pub why: String,
 }
 
-/// The place of an obstacle.
+/// The location of an obstacle in the plan.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Part {
     /// The trigger of the step with this index.
     Step(usize),
-    /// The `start` of a client: the name of its table, and its own.
+    /// The `start` of a client, given as the top-level table and the client's name.
     Start(&'static str, String),
-    /// A setting of the brokers.
+    /// A broker setting.
     Setting(&'static str),
 }
 
@@ -46,8 +47,8 @@ impl fmt::Display for Obstacle {
 }
 
 impl Plan {
-    /// True if `[historical-bugs]` switches the brokers, which a release cannot do. Simulated clients follow their switches with any
-    /// broker, and `transaction-version` is a feature of Kafka.
+    /// True if the plan enables a historical bug in the brokers, which is impossible with a real release. Client-side
+    /// bugs work against any broker, and `transaction-version` is a regular Kafka feature flag.
     pub fn has_past_brokers(&self) -> bool {
         let Behaviour { producer, consumer, transactions, .. } = self.historical_bugs;
         let mut present = Behaviour { producer, consumer, ..Behaviour::default() };
@@ -55,13 +56,13 @@ impl Plan {
         self.historical_bugs != present
     }
 
-    /// Returns all that keeps the plan from running on Apache Kafka.
+    /// Returns everything that prevents the plan from running on Apache Kafka.
     pub fn obstacles(&self) -> Vec<Obstacle> {
         let mut all = Vec::new();
         for (name, least) in SEGMENTS {
             let bytes = self.cluster.config.get(name).and_then(|bytes| bytes.parse::<i64>().ok());
             if bytes.is_some_and(|bytes| bytes < least) {
-                let why = format!("Apache Kafka takes no `{name}` below {least}");
+                let why = format!("Apache Kafka requires `{name}` to be at least {least}");
                 all.push(Obstacle { part: Part::Setting(name), why });
             }
         }
@@ -81,8 +82,8 @@ impl Plan {
         all
     }
 
-    /// Returns why Apache Kafka does not show the moment of an event. This is the list of such events: it shows all others in
-    /// what it writes, syncs or sends.
+    /// Returns why an event cannot be observed on Apache Kafka, or `None` if it can be inferred from what the broker
+    /// writes, syncs or sends. This is the complete list of unobservable events.
     fn why_unseen(&self, event: EventName, of: Option<&str>) -> Option<String> {
         use EventName::*;
         let named = of.and_then(|of| self.groups.get(of));

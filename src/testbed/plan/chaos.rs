@@ -1,4 +1,4 @@
-//! Faults that each seed draws for itself.
+//! Random faults, generated from the seed.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,39 +6,39 @@ use serde::{Deserialize, Serialize};
 use super::{NodeRef, Span, SpanRange};
 use crate::named;
 
-/// Faults that come at random, one after another. Each seed has its own, and the trial's story shows them as steps.
+/// Random faults, injected one at a time. Each seed generates its own sequence, which the timeline shows as steps.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct ChaosPlan {
-    /// The kinds of faults to draw from.
+    /// The kinds of fault to choose from.
     pub faults: Vec<ChaosFault>,
-    /// The machines and clients to draw from: ["b1", "b2", "billing/1"].
+    /// The machines and clients to choose from: ["b1", "b2", "billing/1"].
     pub nodes: Vec<NodeRef>,
-    /// The time between the end of a fault and the next one.
+    /// The interval between the end of one fault and the start of the next.
     pub every: SpanRange,
-    /// The time that a fault lasts.
+    /// How long each fault lasts.
     #[serde(rename = "for")]
     pub lasts: SpanRange,
-    /// No fault begins before this time.
+    /// No fault starts before this time.
     #[serde(default)]
     pub from: Span,
-    /// No fault begins after this time.
+    /// No fault starts after this time.
     pub until: Span,
 }
 
-/// A kind of fault that can be drawn.
+/// A kind of random fault.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum ChaosFault {
-    /// The process is killed, and starts again later.
+    /// Kills the process and restarts it later.
     Crash,
-    /// The machine's power is cut, and the machine starts again later.
+    /// Cuts the machine's power and restarts it later.
     PowerLoss,
-    /// The whole process stands still.
+    /// Suspends the whole process.
     Pause,
-    /// All links of the machine lose all packets.
+    /// Isolates the machine by dropping all packets on its links.
     NetworkPartition,
 }
 

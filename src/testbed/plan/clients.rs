@@ -1,4 +1,4 @@
-//! The configurations of a plan's clients, as their libraries read them.
+//! Builds the typed client configurations of a plan, with the defaults of each client library.
 
 use retrial_config::{ConfigError, ConsumerConfig, GroupProtocol, ProducerConfig, Settings, Side};
 use retrial_types::Pattern;
@@ -7,24 +7,24 @@ use super::{
     Action, ClientLibrary, ConfigMap, GroupPlan, Plan, ProducerPlan, ReaderPlan, TextTemplate,
 };
 
-/// A configuration, or all errors for which the client throws a `ConfigException`.
+/// A configuration, or every error for which the client would throw a `ConfigException`.
 type Checked<T> = Result<T, Vec<ConfigError>>;
 
 impl Plan {
-    /// Returns the share groups, each with its own settings.
+    /// Returns the share groups with their group-level settings.
     pub fn share_groups(&self) -> impl Iterator<Item = (String, Vec<(String, String)>)> {
         let groups = self.groups.iter();
         groups
             .filter_map(|(name, it)| Some((name.clone(), it.share.clone()?.into_iter().collect())))
     }
 
-    /// Returns the group that has this member, with its name.
+    /// Returns the name and plan of the group that this member belongs to.
     pub fn group_of(&self, member: &str) -> Option<(&String, &GroupPlan)> {
         self.groups.iter().find(|(_, group)| group.members.iter().any(|it| it == member))
     }
 
-    /// Returns the topics that a group reads: those that it names, or those of the plan and its steps that its regular
-    /// expression matches.
+    /// Returns the topics that a group consumes: those it lists, or those that match its pattern, including topics that
+    /// steps create.
     pub fn topics_of(&self, group: &GroupPlan) -> Vec<String> {
         let Some(pattern) = group.pattern.as_deref().and_then(Pattern::new) else {
             return group.topics.clone();
@@ -37,7 +37,7 @@ impl Plan {
         all.into_iter().filter(|topic| pattern.matches(topic)).cloned().collect()
     }
 
-    /// True if a producer of the plan has a `transactional.id`.
+    /// True if any producer in the plan has a `transactional.id`.
     pub fn has_transactions(&self) -> bool {
         let of_groups =
             self.groups.values().filter_map(|group| Some(&group.producer.as_ref()?.config));
@@ -55,7 +55,7 @@ impl ProducerPlan {
 }
 
 impl GroupPlan {
-    /// Returns the settings of one member: those of the group, with `{i}` as the member's number, and then its own.
+    /// Returns a member's settings: the group's, with `{i}` expanded to the member's number, overridden by its own.
     pub fn settings_of(&self, member: &str) -> ConfigMap {
         let mut settings = self.rendered(&self.config, member);
         let own = self.member_config.get(member).into_iter().flat_map(|own| &own.config);
@@ -63,19 +63,19 @@ impl GroupPlan {
         settings
     }
 
-    /// True if the member's client commits by itself (`enable.auto.commit`, by default on).
+    /// True if the member uses auto-commit (`enable.auto.commit`, which defaults to true).
     pub fn auto_commits(&self, member: &str) -> bool {
         let own = self.member_config.get(member);
         let own = own.and_then(|own| own.config.get("enable.auto.commit"));
         own.or_else(|| self.config.get("enable.auto.commit")).is_none_or(|value| value == "true")
     }
 
-    /// Returns the configuration of one member. Its name is its `client.id`.
+    /// Returns a member's configuration. The member's name is its `client.id`.
     pub fn client_config(&self, group: &str, member: &str) -> Checked<ConsumerConfig> {
         consumer(self.client, &self.settings_of(member), member, Some(group))
     }
 
-    /// Returns the configuration of one member after a deployment with these settings.
+    /// Returns a member's configuration after a `deploy` step with these settings.
     pub fn deployed_config(
         &self,
         group: &str,
@@ -91,7 +91,7 @@ impl GroupPlan {
         consumer(self.client, &settings, member, Some(group))
     }
 
-    /// Returns the configuration of one member's producer; `None` if the group has none.
+    /// Returns the configuration of a member's producer, or `None` if the group has no producer.
     pub fn producer_config(&self, member: &str) -> Option<Checked<ProducerConfig>> {
         self.producer.as_ref()?;
         let config = self.producer_settings(member);
@@ -105,7 +105,7 @@ impl GroupPlan {
         producer.map_or_else(ConfigMap::new, |producer| self.rendered(&producer.config, member))
     }
 
-    /// Returns settings with `{i}` as the member's number.
+    /// Expands `{i}` in each value to the member's number.
     fn rendered(&self, config: &ConfigMap, member: &str) -> ConfigMap {
         let index = self.members.iter().position(|other| other == member).unwrap_or(0) as u64;
         let rendered = config
@@ -140,7 +140,7 @@ fn consumer(
     ConsumerConfig::from_settings(&settings)
 }
 
-/// Returns the given settings. The client's name is its `client.id`, unless they contain one.
+/// Parses the given settings. `client.id` defaults to the client's name.
 fn settings(
     side: Side,
     library: ClientLibrary,

@@ -1,4 +1,4 @@
-//! The cluster of a plan: its brokers, its controllers, and the topics that exist at the start.
+//! The cluster of a plan: brokers, controllers and initial topics.
 
 use retrial_types::{BrokerId, FIRST_CONTROLLER, node_name};
 use schemars::JsonSchema;
@@ -9,41 +9,41 @@ use super::settings::{broker_settings, settings, topic_settings};
 use super::written::{Written, written};
 use super::{Action, ConfigMap, Plan};
 
-/// Brokers and controllers.
+/// The brokers and controllers.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct ClusterPlan {
-    /// The number of brokers: b1, b2, ... Steps can add more.
+    /// The number of brokers, named b1, b2, and so on. Steps can add more.
     pub brokers: u32,
-    /// The number of brokers that are also controllers: 1, 3 or 5. { dedicated = 3 } adds separate controllers.
+    /// The number of brokers that are also controllers: 1, 3 or 5. { dedicated = 3 } uses separate machines instead.
     pub controllers: Controllers,
-    /// A rack for each broker.
+    /// The rack of each broker.
     #[serde(default)]
     pub racks: Vec<String>,
-    /// Further names under which real programs find the brokers, in turn: localhost:9092, kafka:29092.
+    /// Additional addresses at which real programs can reach the brokers, assigned round-robin: localhost:9092,
+    /// kafka:29092.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub names: Vec<String>,
-    /// Broker settings by Kafka's names.
+    /// Broker configuration, under Kafka's property names.
     #[serde(default, deserialize_with = "settings")]
     #[schemars(schema_with = "broker_settings")]
     pub config: ConfigMap,
 }
 
-/// The voters of the metadata quorum: 1, 3 or 5 machines. One of them is the active controller.
+/// The voters of the KRaft metadata quorum: 1, 3 or 5 machines, one of which is the active controller.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Controllers {
-    /// The first brokers, from b1 on, are also controllers: `process.roles=broker,controller`.
+    /// The first brokers, starting at b1, are also controllers: `process.roles=broker,controller`.
     Combined(u32),
-    /// Separate machines, named c1, c2, ...: `process.roles=controller`.
+    /// Dedicated machines named c1, c2, and so on: `process.roles=controller`.
     Dedicated(u32),
 }
 
 impl Controllers {
-    /// The possible numbers. An even number tolerates no more failures than the odd number below it.
+    /// The supported quorum sizes. An even size tolerates no more failures than the odd size below it.
     pub const COUNTS: [u32; 3] = [1, 3, 5];
 
-    /// Returns the controllers of a plan that does not set them: 1, 3 or 5 of the brokers. `retrial serve` does the
-    /// same.
+    /// Returns the default: the largest combined quorum that fits the brokers. `retrial serve` uses the same rule.
     pub fn usual(brokers: u32) -> Self {
         Controllers::Combined(match brokers {
             0..3 => 1,
@@ -67,7 +67,7 @@ impl Controllers {
     }
 }
 
-/// Separate machines for the controllers.
+/// The table form, `{ dedicated = 3 }`.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Dedicated {
@@ -98,24 +98,24 @@ impl Serialize for Controllers {
     }
 }
 
-/// A topic that exists at the start.
+/// A topic that exists when the trial starts.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct TopicPlan {
     /// The number of partitions.
     pub partitions: u32,
-    /// Copies of each partition.
+    /// The number of replicas of each partition.
     pub replication_factor: u32,
-    /// A list of brokers for each partition, the preferred leader first.
+    /// An explicit replica assignment: a list of brokers per partition, with the preferred leader first.
     pub replicas: Option<Vec<Vec<String>>>,
-    /// Topic settings by Kafka's names.
+    /// Topic configuration, under Kafka's property names.
     #[serde(default, deserialize_with = "settings")]
     #[schemars(schema_with = "topic_settings")]
     pub config: ConfigMap,
 }
 
 impl Plan {
-    /// Returns the brokers that steps add, each with its rack, in the order of their numbers.
+    /// Returns the brokers that steps add, with their racks, ordered by broker number.
     pub fn added_brokers(&self) -> Vec<(&str, Option<&str>)> {
         let added = self.steps.iter().filter_map(|step| match &step.action {
             Action::AddBroker { broker, rack } => Some((broker.as_str(), rack.as_deref())),

@@ -1,4 +1,4 @@
-//! Lengths of time as people write them: `20ms`, `1.5s`, `5m`, and ranges of them: `1ms..4ms`.
+//! Durations as written in files (`20ms`, `1.5s`, `5m`), and ranges of them (`1ms..4ms`).
 
 use std::{fmt, str::FromStr, time::Duration};
 
@@ -9,11 +9,12 @@ use crate::named;
 
 use super::written::{Written, written};
 
-/// A length of time with a unit; nanoseconds inside.
+/// A duration that is parsed and printed with a unit, at nanosecond resolution.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Span(pub Duration);
 
-/// The units of a length, longest first. A length is written with the longest that divides it.
+/// The units with their lengths in nanoseconds, largest first. A duration is printed in the largest unit that divides
+/// it.
 const UNITS: &[(&str, u128)] = &[
     ("d", 86_400_000_000_000),
     ("h", 3_600_000_000_000),
@@ -25,7 +26,7 @@ const UNITS: &[(&str, u128)] = &[
 ];
 
 impl Span {
-    /// Returns a length of whole milliseconds.
+    /// Creates a duration from milliseconds.
     pub const fn from_millis(millis: u64) -> Self {
         Span(Duration::from_millis(millis))
     }
@@ -49,7 +50,7 @@ impl FromStr for Span {
     fn from_str(text: &str) -> Result<Self, String> {
         let nanos = nanos(text).ok_or_else(|| {
             format!(
-                "`{text}` is not a length of time: expected a number and a unit, like 20ms, 1.5s, 5m, 2h or 7d"
+                "`{text}` is not a duration: expected a number and a unit, like 20ms, 1.5s, 5m, 2h or 7d"
             )
         })?;
         if nanos > 1e18 {
@@ -59,7 +60,7 @@ impl FromStr for Span {
     }
 }
 
-/// Reads a number with its unit.
+/// Parses a number and a unit into nanoseconds.
 fn nanos(text: &str) -> Option<f64> {
     let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit() && c != '.')?);
     let (_, size) = UNITS.iter().find(|(name, _)| *name == unit.trim())?;
@@ -76,21 +77,21 @@ impl Written for Span {
 
 written!(Span as text);
 
-/// How likely the lengths of a range are.
+/// The probability distribution over a range of durations.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum SpanShape {
-    /// All lengths between min and max are equally likely.
+    /// Uniform between min and max.
     #[default]
     Uniform,
-    /// Mostly near min, with a tail that is cut at max.
+    /// Exponential: mostly near min, with a tail that is cut off at max.
     #[serde(rename = "exp")]
     Exponential,
 }
 
 named!(SpanShape);
 
-/// A length that is drawn again each time: `"20ms"`, `"1ms..4ms"`, or `{ min = "1ms", max = "4ms", shape = "exp" }`.
+/// A duration that is sampled on each use: `"20ms"`, `"1ms..4ms"`, or `{ min = "1ms", max = "4ms", shape = "exp" }`.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 #[allow(missing_docs)]
 pub struct SpanRange {
@@ -100,7 +101,7 @@ pub struct SpanRange {
 }
 
 impl SpanRange {
-    /// Returns the range that always draws this length.
+    /// Returns the range that contains only this duration.
     pub const fn fixed(span: Span) -> Self {
         SpanRange { min: span, max: span, shape: SpanShape::Uniform }
     }
@@ -115,19 +116,19 @@ impl fmt::Display for SpanRange {
 impl FromStr for SpanRange {
     type Err = String;
 
-    /// `20ms`, or `1ms..4ms` (both ends may be drawn).
+    /// Parses `20ms`, or `1ms..4ms` with both ends included.
     fn from_str(text: &str) -> Result<Self, String> {
         let (min, max) = text.split_once("..").unwrap_or((text, text));
         let min: Span = min.trim().parse()?;
         let max: Span = max.trim().parse()?;
         if min > max {
-            return Err(format!("`{text}` ends before it begins"));
+            return Err(format!("the range `{text}` ends before it starts"));
         }
         Ok(SpanRange { min, max, shape: SpanShape::Uniform })
     }
 }
 
-/// The form with a shape.
+/// The table form, which can specify a distribution.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Shaped {
@@ -147,7 +148,7 @@ impl Written for SpanRange {
     fn from_table<'de, A: MapAccess<'de>>(map: A) -> Result<Self, A::Error> {
         let Shaped { min, max, shape } = Shaped::deserialize(MapAccessDeserializer::new(map))?;
         if min > max {
-            return Err(serde::de::Error::custom("the range ends before it begins"));
+            return Err(serde::de::Error::custom("the range ends before it starts"));
         }
         Ok(SpanRange { min, max, shape })
     }

@@ -1,4 +1,4 @@
-//! The effects by which a real program shows that it has processed a record.
+//! The observable effects which show that a real program has processed a record.
 
 use std::{fmt, ops::Deref, str::FromStr};
 
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::written::{Written, written};
 
-/// The effects of a group. A file has one table, or a list of tables.
+/// The effects of a group, written as one table or a list of tables.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct Effects(pub Vec<EffectPlan>);
 
@@ -61,24 +61,24 @@ impl Serialize for Effects {
 pub struct EffectPlan {
     /// Where the effect can be observed.
     pub visible: Visible,
-    /// The name of the field that holds the record's id.
+    /// The name of the field that contains the record's id.
     pub id: Option<String>,
-    /// True if it completes a record in place of the required effects.
+    /// If true, this effect alone completes a record, instead of the required effects.
     pub is_alternative: bool,
 }
 
 /// Where an effect can be observed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Visible {
-    /// In a printed line that matches this pattern.
+    /// A printed line that matches this pattern.
     Line(String),
-    /// In a record of this topic.
+    /// A record produced to this topic.
     Topic(String),
-    /// In a call of a service: `POST http://payments/charges`.
+    /// An HTTP call to a service: `POST http://payments/charges`.
     Call(String),
 }
 
-/// An effect as a file has it.
+/// The representation of an effect in a file.
 #[derive(Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Keys {
@@ -104,7 +104,7 @@ impl TryFrom<Keys> for EffectPlan {
             (None, None, Some(call)) => Visible::Call(call),
             _ => {
                 return Err(
-                    "an effect has exactly one of `line`, `topic` and `call`; several effects are a list of tables",
+                    "an effect needs exactly one of `line`, `topic` and `call`; write several effects as a list of tables",
                 );
             }
         };
@@ -134,13 +134,13 @@ impl fmt::Display for Visible {
 }
 
 impl Visible {
-    /// Returns why it cannot show an effect; `None` if it can.
+    /// Returns why this specification could never identify a record, or `None` if it is valid.
     pub fn problem(&self) -> Option<String> {
         match self {
             Visible::Line(line) => {
                 let names = ["{record}", "{records}", "{key}", "{value}", "{offset}"];
                 (!names.iter().any(|name| line.contains(name))).then(|| {
-                    format!("`{line}` names no record: write {{record}} or {{key}} into it")
+                    format!("`{line}` does not identify a record: add {{record}} or {{key}} to it")
                 })
             }
             Visible::Topic(_) => None,
@@ -149,14 +149,14 @@ impl Visible {
     }
 }
 
-/// A call of a service: `POST http://payments:8080/charges`.
+/// An HTTP call to a service: `POST http://payments:8080/charges`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct ServiceCall {
     pub method: String,
     /// The name of the service.
     pub service: String,
-    /// The pattern of the path.
+    /// The pattern that the path must match.
     pub path: String,
 }
 
@@ -170,8 +170,9 @@ impl FromStr for ServiceCall {
             let service = host.split(':').next().filter(|name| !name.is_empty())?;
             Some((method, service, path))
         });
-        let (method, service, path) = parts
-            .ok_or_else(|| format!("`{text}` is no call like POST http://payments/charges"))?;
+        let (method, service, path) = parts.ok_or_else(|| {
+            format!("`{text}` is not an HTTP call like POST http://payments/charges")
+        })?;
         Ok(ServiceCall {
             method: method.to_owned(),
             service: service.to_owned(),

@@ -1,6 +1,7 @@
-//! The exemptions: everything that a guarantee or an invariant does not demand, because Kafka does not promise it.
+//! Exemptions: the cases that a guarantee or invariant excludes because Kafka makes no promise about them.
 //!
-//! Each one applies to the scope that its row states, never to a whole trial. A verdict counts the exemptions that it used.
+//! Each exemption applies only to its stated scope, never to a whole trial. A verdict counts the exemptions that it
+//! used.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,7 +10,7 @@ use crate::named;
 
 macro_rules! exemptions {
     ($($(#[$doc:meta])* $name:ident { scope: $scope:literal, source: $source:literal })*) => {
-        /// A reason why a check leaves something out.
+        /// A reason for excluding something from a check.
         #[derive(
             Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize, JsonSchema,
         )]
@@ -19,10 +20,10 @@ macro_rules! exemptions {
         }
 
         impl Exemption {
-            /// Every exemption, in the order of reports.
+            /// Every exemption, in report order.
             pub const ALL: &[Exemption] = &[$(Exemption::$name),*];
 
-            /// Returns the records, partition or interval that one use of it covers.
+            /// Returns the records, partition or interval that one use of the exemption covers.
             pub fn scope(self) -> &'static str {
                 match self {
                     $(Exemption::$name => $scope,)*
@@ -40,7 +41,7 @@ macro_rules! exemptions {
 }
 
 exemptions! {
-    // Exemptions of guarantees.
+    // Exemptions from guarantees.
 
     /// A later record in a compacted partition has the same key.
     SupersededByCompaction { scope: "one record", source: "cleanup.policy=compact; LogCleaner" }
@@ -52,38 +53,42 @@ exemptions! {
     DeletedBeforeStart { scope: "one record", source: "auto.offset.reset=earliest starts at the log start offset" }
     /// The record was sent with acks=0, so no broker acknowledged it.
     AcksZero { scope: "one record", source: "acks=0 in ProducerConfig" }
-    /// The record's transaction was not committed, so consumers need not get it and compaction may remove it.
+    /// The record's transaction was not committed, so consumers need not receive it and compaction may remove it.
     UncommittedTransaction { scope: "one record", source: "KIP-98" }
-    /// The record was written, or its transaction was still going on, while the logs were read back.
-    AfterReadBack { scope: "one record or transaction", source: "a fetch ends at the high watermark of its moment" }
-    /// Kafka lost the record. acked-records-survive and the at-least-once guarantees report that.
+    /// The record was written, or its transaction was still open, while the logs were being read back at the end of the
+    /// trial.
+    AfterReadBack { scope: "one record or transaction", source: "a fetch returns records only up to the current high watermark" }
+    /// Kafka lost the record. acked-records-survive and the at-least-once guarantees report that loss.
     LostByKafka { scope: "one record", source: "acks=1, unclean.leader.election.enable (KIP-106), flush.messages" }
-    /// The record was sent after the commit, and got an offset that a truncation had freed.
+    /// The record was sent after the commit and was assigned an offset that a truncation had freed.
     OffsetReused { scope: "one record and one commit", source: "KIP-101, KIP-320" }
-    /// A consumer with assign() has no such partition, or began after the record.
+    /// A consumer that uses assign() was not assigned the partition, or started after the record.
     OutsideAssignment { scope: "one record", source: "KafkaConsumer.assign" }
-    /// The group itself sent the record to a retry topic. It is judged together with its original.
+    /// The group itself forwarded the record to a retry topic. The copy is checked together with its original.
     CopyInRetryTopic { scope: "one record", source: "Kafka has no retry of single records; Spring's @RetryableTopic" }
     /// The application chose the position with seek().
     ApplicationSeek { scope: "one position, or one record before it", source: "KafkaConsumer.seek" }
     /// The position was not in the log, so auto.offset.reset chose another.
     OffsetOutOfRange { scope: "one position", source: "auto.offset.reset; OFFSET_OUT_OF_RANGE" }
-    /// The offset is that of a commit whose outcome is open: it has no response, or its coordinator was replaced.
+    /// The offset belongs to a commit with an unknown outcome: it received no response, or its coordinator was
+    /// replaced.
     CommitInDoubt { scope: "one offset", source: "CoordinatorRuntime appends a commit before it responds" }
-    /// A group without members accepts commits of any client, because tools and assign() need that.
+    /// An empty group accepts commits from any client, because admin tools and assign() depend on that.
     EmptyGroup { scope: "one commit", source: "ClassicGroup.validateOffsetCommit" }
-    /// A static member stays in a generation for which it did not join, so it revokes partitions later.
+    /// A static member remains in a generation that it did not rejoin, so it revokes its partitions late.
     StaticMemberAbsent { scope: "one revocation", source: "KIP-345" }
-    /// Something else changed the group while a static member restarted: a member, a topic, a deploy or its coordinator.
+    /// Something else changed the group while a static member was restarting: another member, a topic, a deployment or
+    /// a coordinator move.
     DisturbedRestart { scope: "one restart", source: "KIP-345" }
     /// A simulated application called send() again for the record. Idempotence covers only the client's own retries.
     ApplicationResend { scope: "one record", source: "KafkaProducer, on enable.idempotence" }
     /// The program aborted the transaction before the record had left its client.
     AbortedByProgram { scope: "one record", source: "TransactionAbortedException (KIP-654)" }
-    /// The record has no outcome, and a log has since lost or deleted an unacknowledged record that may have been it.
+    /// The outcome of the send is unknown, and a log has since lost or deleted an unacknowledged record that may have
+    /// been this one.
     AppendUnconfirmed { scope: "one record", source: "a leader appends before it responds (ReplicaManager.appendRecords)" }
 
-    // Exemptions of invariants.
+    // Exemptions from invariants.
 
     /// An out-of-sync replica was elected, so committed records may be lost or differ between replicas.
     UncleanElection {
@@ -95,74 +100,82 @@ exemptions! {
         scope: "one partition: the records of leader epochs up to the loss",
         source: "flush.messages; KIP-966"
     }
-    /// Bytes of the log were damaged on a disk. Kafka does not repair them from other replicas.
+    /// The log was corrupted on disk. Kafka does not repair it from other replicas.
     DamagedLog { scope: "one partition, from the damage on", source: "LogSegment.recover; CorruptRecordException" }
-    /// The disk reported a sync that it had not done, so a restart may find less than was synced.
+    /// The disk reported a successful fsync without making the data durable, so a restart may find less than was
+    /// synced.
     LyingDisk { scope: "the recoveries and votes of one broker", source: "FileRecords.flush; KIP-595" }
-    /// A follower truncates to match a leader of an earlier epoch, which lacks records that were committed without the two.
+    /// A follower truncated to match a leader of an earlier epoch, which lacks records that were committed without
+    /// either of them.
     StaleLeader { scope: "one truncation", source: "KIP-595; AbstractFetcherThread" }
     /// A power loss during a truncation restored only some segments. The follower truncates them again.
     TruncationUndone { scope: "one replica: the truncated offsets", source: "UnifiedLog.truncateTo does not sync" }
-    /// The disk of the last in-sync replica was wiped, so the partition waits for an operator.
+    /// The disk of the last in-sync replica was wiped, so the partition stays offline until an operator intervenes.
     LastReplicaWiped { scope: "one partition at the end", source: "KIP-858" }
-    /// The batch may still be on its way to the followers.
+    /// The batch may not have reached the followers yet.
     RecentAppend { scope: "the appends of the last 5 s", source: "replica.fetch.wait.max.ms" }
-    /// The partitions in which coordinators keep offsets, transactions or share state lost committed records.
+    /// An internal topic in which coordinators store offsets, transactions or share state lost committed records.
     CoordinatorStateLost {
         scope: "the groups or transactions of these coordinators, from the loss on",
         source: "offsets.topic.replication.factor; transaction.state.log.min.isr"
     }
     /// The quorum lost committed metadata, so leader epochs and producer ids may be used twice.
     MetadataLost { scope: "from the loss on", source: "KIP-595" }
-    /// A replica was away for longer than delete.retention.ms and never received a transaction's marker.
+    /// A replica was offline for longer than delete.retention.ms and never received a transaction's marker.
     MarkerMissed {
         scope: "one partition: the visibility of records, from that transaction on",
         source: "delete.retention.ms; LogCleaner"
     }
-    /// A clock was moved, and retention and expiry go by timestamps.
+    /// A clock was skewed, and retention and expiry depend on timestamps.
     ClockSkew { scope: "deletions and expiries after the fault", source: "retention.ms; KIP-33" }
     /// The leader may have expired the producer's state, and with it the epoch that fences older requests.
     ProducerStateExpired { scope: "one batch", source: "producer.id.expiration.ms; KIP-360" }
     /// A delayed Produce or EndTxn request reached the next transaction, with transaction version 1 or without verification.
     LateTransactionRequest { scope: "one transaction", source: "KIP-890; KAFKA-17754" }
-    /// A leader that does not know of its successor yet still serves consumers.
+    /// A deposed leader that has not yet learnt of its successor still serves consumers.
     DeposedLeader { scope: "one partition, while two brokers lead it", source: "KIP-320; KIP-932" }
     /// An operator deleted or reset the group's offsets, or they expired.
     OffsetsRemoved { scope: "one group: the commits before the removal", source: "KIP-211; KIP-229; KIP-496" }
     /// A delayed OffsetCommit request overwrote a newer offset.
     StaleCommit { scope: "one partition of one group", source: "OffsetMetadataManager.commitOffset" }
-    /// Partitions were added while the group's static leader was away, and its return starts no rebalance.
+    /// Partitions were added while the group's leader, a static member, was offline, and its return does not trigger a
+    /// rebalance.
     StaticLeaderMissedPartitions { scope: "the added partitions of one group", source: "KIP-345; KIP-814" }
     /// A static member restarted between the two rounds of a cooperative rebalance, so the second round never starts.
     StaticMemberSkippedRejoin { scope: "the partitions that it had to revoke", source: "KIP-345; KIP-429" }
-    /// A coordinator moved while its group was downgraded to the classic protocol, and the next one loaded the group as stable.
+    /// The coordinator moved while its group was being downgraded to the classic protocol, and the new coordinator
+    /// loaded the group as stable.
     DowngradeInterrupted { scope: "the unowned partitions of one group", source: "KIP-848; GroupMetadataManager" }
-    /// A cooperative group was upgraded during a rebalance, when its coordinator did not know what the members still own.
+    /// A cooperative group was upgraded during a rebalance, when its coordinator did not know which partitions the
+    /// members still owned.
     UpgradeDuringRebalance { scope: "one group, until its next rebalance", source: "KIP-848; ConsumerGroup.fromClassicGroup" }
-    /// The coordinator sent a new assignment once, in response to a heartbeat that had already timed out.
+    /// The coordinator sent a new assignment only once, in response to a heartbeat that had already timed out.
     AssignmentLost { scope: "a partition assigned within 10 s of a delay on the member's link", source: "KIP-848" }
     /// The client matches its subscription pattern only when it starts.
     PatternMatchedOnce { scope: "the topics created later, for one group", source: "kafkajs, consumer.subscribe" }
-    /// The group's committed offset is of a deleted topic, and its leader epoch makes the consumer ignore the new topic's metadata.
+    /// The group's committed offset belongs to a deleted topic, and its leader epoch makes the consumer ignore the
+    /// metadata of the recreated topic.
     CommitOfDeletedTopic { scope: "one partition of one group", source: "KIP-320; Metadata.updateLastSeenEpochIfNewer" }
-    /// The partition, or one of a coordinator, has no leader.
+    /// The partition, or a coordinator's internal partition, has no leader.
     NoLeader { scope: "the clients of that partition, at the end", source: "unclean.leader.election.enable=false" }
     /// Consumers with read_committed wait for a transaction that is still open.
     OpenTransaction { scope: "one partition, from the last stable offset on", source: "KIP-98" }
     /// A member has stopped, and keeps its partitions until its session expires.
     SessionNotExpired { scope: "one group, for one session", source: "session.timeout.ms; KIP-345" }
-    /// The application holds itself up: it has ended, fails, exceeds max.poll.interval.ms, or has received an error from its client.
+    /// The application is blocked by its own failure: it has exited, keeps failing, exceeds max.poll.interval.ms, or
+    /// has received an error from its client.
     ApplicationFailed { scope: "one group or producer, since its last progress", source: "KafkaConsumer; KafkaProducer; KIP-62" }
-    /// The group rebalances again and again, so its members never get to fetch.
+    /// The group rebalances continuously, so its members never get to fetch.
     RebalanceLoop { scope: "one group, since its last record", source: "max.poll.interval.ms; KIP-62" }
-    /// The check needs the inner state of a client, and this client is a real program.
+    /// The check needs a client's internal state, which is not available for a real program.
     RealClient { scope: "one client", source: "the Kafka protocol shows only requests and responses" }
-    /// A real producer sent other records with a sequence number that it had used. The broker rightly took them for a retry.
+    /// A real producer reused a sequence number for different records, and the broker correctly treated them as a
+    /// retry.
     SequenceReused { scope: "one batch", source: "KIP-98; KAFKA-14397" }
-    /// The check needs state of a broker that Apache Kafka neither writes nor sends.
+    /// The check needs broker state that Apache Kafka neither writes nor sends.
     NotObservable { scope: "one kind of check, on Apache Kafka", source: "plan/apache.rs" }
-    /// A behaviour of an earlier Kafka release is switched on, and is known to break this rule.
-    HistoricalBug { scope: "the rules that the behaviour concerns", source: "the KIP or JIRA issue in `retrial explain` of the behaviour" }
+    /// The scenario enables a historical bug that is known to break this rule.
+    HistoricalBug { scope: "the rules that the bug is known to break", source: "the KIP or JIRA issue that `retrial explain` gives for the bug" }
 }
 
 named!(Exemption);

@@ -1,4 +1,4 @@
-//! The expectations of a trial: a guarantee's verdict with its cause, or a fact.
+//! Expectations: the verdict and cause expected of a guarantee, or the expected value of a fact.
 
 use std::{fmt, str::FromStr};
 
@@ -11,7 +11,7 @@ use crate::named;
 use super::written::{Written, read, written};
 use super::{Cause, Exemption, Guarantee, Span, whole::is_default};
 
-/// A record in a log: `orders-0@2`.
+/// The coordinates of a record: `orders-0@2`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[allow(missing_docs)]
 pub struct RecordAt {
@@ -53,10 +53,10 @@ impl Written for RecordAt {
 
 written!(RecordAt as text);
 
-/// One record, or several: `orders-0@2..4`.
+/// One record or an inclusive range of them: `orders-0@2..4`.
 struct Range(Vec<RecordAt>);
 
-/// The longest range of records, which keeps a list of them readable.
+/// The maximum length of a range, which is expanded into a list.
 const LONGEST_RANGE: i64 = 10_000;
 
 impl Written for Range {
@@ -70,7 +70,7 @@ impl Written for Range {
         let last: i64 =
             last.parse().map_err(|_| format!("`{last}` is not the last offset of a range"))?;
         if last < first.offset.0 || last - first.offset.0 >= LONGEST_RANGE {
-            return Err(format!("`{text}` is no range of up to {LONGEST_RANGE} records"));
+            return Err(format!("`{text}` is not a range of 1 to {LONGEST_RANGE} records"));
         }
         let offsets = first.offset.0..=last;
         Ok(Range(
@@ -102,9 +102,9 @@ fn some_records<'de, D: Deserializer<'de>>(
 #[serde(rename_all = "kebab-case")]
 #[allow(missing_docs, reason = "a doc line would be part of the schema")]
 pub enum ExpectedVerdict {
-    /// The guarantee holds, and the trial had something to check.
+    /// The guarantee holds, and not vacuously: the trial had something to check.
     Holds,
-    /// The guarantee is broken, for the stated cause.
+    /// The guarantee is violated, with the stated cause.
     Violated,
 }
 
@@ -115,7 +115,7 @@ pub enum Tolerance {
     #[default]
     EverySeed,
     SomeSeed,
-    /// At least this share of them.
+    /// At least this fraction of the seeds, from 0 to 1.
     Rate(f64),
 }
 
@@ -129,14 +129,14 @@ impl fmt::Display for Tolerance {
     }
 }
 
-/// Reads `rate >= 0.2`.
+/// Parses `rate >= 0.2`.
 fn rate(text: &str) -> Option<f64> {
     let share = text.strip_prefix("rate")?.trim().strip_prefix(">=")?.trim();
     share.parse().ok().filter(|share| (0.0..=1.0).contains(share))
 }
 
 impl Written for Tolerance {
-    const EXPECTED: &'static str = "text in quotes, like \"some-seed\"";
+    const EXPECTED: &'static str = "a string, like \"some-seed\"";
 
     fn from_text(text: &str) -> Result<Self, String> {
         match text {
@@ -144,7 +144,7 @@ impl Written for Tolerance {
             "some-seed" => Ok(Tolerance::SomeSeed),
             _ => rate(text).map(Tolerance::Rate).ok_or_else(|| {
                 format!(
-                    "`{text}` does not say on how many seeds: write \"every-seed\", \"some-seed\" or \"rate >= 0.2\""
+                    "`{text}` is not a seed quantifier: expected \"every-seed\", \"some-seed\" or \"rate >= 0.2\""
                 )
             }),
         }
@@ -153,7 +153,7 @@ impl Written for Tolerance {
 
 written!(Tolerance as text);
 
-/// `"= 10"`, `">= 1"`, `"< 30s"`; a bare value means equality.
+/// A condition on a number: `"= 10"`, `">= 1"`, `"< 30s"`. A bare value means equality.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub enum Comparison {
@@ -181,7 +181,7 @@ impl Written for Comparison {
 
     fn from_text(written: &str) -> Result<Self, String> {
         let text = written.trim();
-        // The longer signs first.
+        // Two-character operators come first, because the others are their prefixes.
         type Make = fn(i64) -> Comparison;
         let signs: [(&str, Make); 5] = [
             (">=", Comparison::AtLeast),
@@ -196,12 +196,12 @@ impl Written for Comparison {
         if let Ok(number) = number.parse() {
             return Ok(make(number));
         }
-        // A time counts as milliseconds.
+        // A duration is compared in milliseconds.
         let millis = number.parse::<Span>().ok().map(|span| i64::try_from(span.0.as_millis()));
         match millis {
             Some(Ok(millis)) => Ok(make(millis)),
             _ => Err(format!(
-                "`{written}` is no comparison: expected =, >, <, >= or <= and a whole number"
+                "`{written}` is not a comparison: expected =, >, <, >= or <= and an integer"
             )),
         }
     }
@@ -213,74 +213,75 @@ impl Written for Comparison {
 
 written!(Comparison as number_or_text);
 
-/// A number that is measured at the end, or when a step fires.
+/// A quantity that is measured at the end of the trial, or when a step fires.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum FactKind {
-    /// Partitions of a topic: of = "orders".
+    /// The number of partitions of a topic: of = "orders".
     Partitions,
-    /// The first offset of a partition's log: of = "orders-0".
+    /// The log start offset of a partition: of = "orders-0".
     LogStart,
-    /// The offset that the next record of a partition will get: of = "orders-0".
+    /// The log end offset of a partition, which its next record will get: of = "orders-0".
     LogEnd,
-    /// A group's committed offset of a partition: of = "billing orders-0".
+    /// A group's committed offset for a partition: of = "billing orders-0".
     Committed,
-    /// Records between a group's committed offset and the end of the log: of = "billing orders-0".
+    /// The number of records between a group's committed offset and the end of the log: of = "billing orders-0".
     Lag,
     /// The generation of a group: of = "billing".
     Generation,
-    /// Completed rebalances of a group: of = "billing".
+    /// The number of rebalances that a group has completed: of = "billing".
     Rebalances,
-    /// Errors with that `name` at an actor or machine: of = "billing/1".
+    /// The number of errors with the given `name` at a client: of = "billing/1".
     Error,
-    /// Records in the log of a topic or partition: of = "orders".
+    /// The number of records in a topic or partition: of = "orders".
     Records,
-    /// Records acknowledged to a producer: of = "shop".
+    /// The number of records acknowledged to a producer: of = "shop".
     Acked,
-    /// Records that poll() returned to a group, member or reader: of = "billing".
+    /// The number of records that poll() returned to a group, member or reader: of = "billing".
     Delivered,
-    /// Records that the handlers of a group, member or reader finished.
+    /// The number of records that the handlers of a group, member or reader finished.
     Processed,
-    /// The longest time between two records that a group or member processed, in milliseconds or like "<= 30s". For
-    /// one partition: of = "billing orders-0".
+    /// The longest gap between two records processed by a group or member, in milliseconds or as a duration such as "<=
+    /// 30s". For a single partition: of = "billing orders-0".
     LongestStall,
-    /// The longest time for which a partition was between two owners, in milliseconds: of = "billing", or
+    /// The longest time that a partition spent without an owner between two owners, in milliseconds: of = "billing", or
     /// "billing orders-0".
     Unowned,
-    /// The longest time for which two members both took a partition for their own, in milliseconds: of = "billing", or
-    /// "billing orders-0".
+    /// The longest time for which two members both believed that they owned a partition, in milliseconds: of =
+    /// "billing", or "billing orders-0".
     Overlap,
-    /// Times a partition went from one member to another: of = "billing", or "billing orders-0".
+    /// The number of times that a partition moved from one member to another: of = "billing", or "billing orders-0".
     Moves,
-    /// The number of the member that owns a partition in the group's last generation, 0 for none: of = "billing orders-0".
+    /// The number of the member that owns a partition in the group's latest generation, or 0 if none does: of =
+    /// "billing orders-0".
     Owner,
-    /// Partitions that a member owns in its group's last generation: of = "billing/1".
+    /// The number of partitions that a member owns in its group's latest generation: of = "billing/1".
     Owned,
-    /// Members of a group that own no partition in its last generation.
+    /// The number of members that own no partition in the group's latest generation.
     IdleMembers,
-    /// Batches appended to a topic or partition: of = "orders-0".
+    /// The number of batches appended to a topic or partition: of = "orders-0".
     Batches,
-    /// Repeated batches that the leader recognised, of a topic or partition.
+    /// The number of retried batches that the leader deduplicated in a topic or partition.
     Deduplicated,
-    /// Times a producer sent a batch again, after the error of that `name` if given: of = "shop".
+    /// The number of times that a producer retried a batch, optionally only after the error in `name`: of = "shop".
     Retries,
-    /// The number of the broker that leads a partition, -1 for none: of = "orders-0".
+    /// The id of the broker that leads a partition, or -1 if it has no leader: of = "orders-0".
     Leader,
     /// The leader epoch of a partition: of = "orders-0".
     Epoch,
-    /// In-sync replicas of a partition: of = "orders-0".
+    /// The size of a partition's ISR: of = "orders-0".
     Isr,
     /// The high watermark of a partition's leader: of = "orders-0".
     Hw,
-    /// Changes of a partition's leader by the controller: of = "orders-0".
+    /// The number of times that the controller changed a partition's leader: of = "orders-0".
     Elections,
-    /// Times a leader sent a consumer to a follower in its rack: of = "billing".
+    /// The number of times that a leader redirected a consumer to a follower in its rack (KIP-392): of = "billing".
     SentToFollower,
-    /// Partitions of topics that a broker leads: of = "b1".
+    /// The number of partitions of the scenario's topics that a broker leads: of = "b1".
     Leads,
-    /// Partitions of topics of which a broker has a copy: of = "b4".
+    /// The number of partitions of the scenario's topics that have a replica on a broker: of = "b4".
     Replicas,
 }
 
@@ -289,7 +290,7 @@ fn one_or_several(generator: &mut SchemaGenerator) -> Schema {
     json_schema!({ "anyOf": [cause, { "type": "array", "items": cause }] })
 }
 
-/// An expected result of the trial: a guarantee with its verdict, or a fact.
+/// An expected result of the trial: the verdict of a guarantee, or the value of a fact.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 #[allow(missing_docs)]
@@ -297,50 +298,50 @@ pub enum Expectation {
     Guarantee {
         /// The guarantee to check.
         guarantee: Guarantee,
-        /// The subject: orders, orders-0, shop, billing.
+        /// What it applies to, such as a topic, partition, producer or group: orders, orders-0, shop, billing.
         of: String,
         /// The expected verdict.
         verdict: ExpectedVerdict,
-        /// Exactly the records for which the guarantee is violated: orders-0@2..4.
+        /// The exact set of records for which the guarantee is violated: orders-0@2..4.
         #[serde(
             default,
             skip_serializing_if = "Option::is_none",
             deserialize_with = "some_records"
         )]
         records: Option<Vec<RecordAt>>,
-        /// The number of these records.
+        /// The number of records for which the guarantee is violated.
         count: Option<Comparison>,
-        /// The cause of the violation, or a list of all causes if it has several.
+        /// The expected cause of the violation, or a list of all its causes.
         #[serde(default, rename = "cause", skip_serializing_if = "Vec::is_empty")]
         #[schemars(schema_with = "one_or_several")]
         causes: Vec<Cause>,
-        /// Known behaviours of Kafka. If these cover every violation, the expectation that the guarantee holds is still met.
+        /// Exemptions to accept. If they cover every violation, an expectation that the guarantee holds is still met.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         except: Vec<Exemption>,
-        /// The seeds on which it must be met: "every-seed", "some-seed", "rate >= 0.2".
+        /// The seeds on which the expectation must be met: "every-seed", "some-seed", or "rate >= 0.2".
         #[serde(default, skip_serializing_if = "is_default")]
         over: Tolerance,
-        /// A text for the report, printed if the expectation is met.
+        /// Text that the report prints if the expectation is met.
         say: Option<String>,
     },
     Fact {
         /// The fact to measure.
         fact: FactKind,
-        /// The subject: orders, orders-0, shop, billing.
+        /// What it applies to, such as a topic, partition, producer or group: orders, orders-0, shop, billing.
         of: String,
         /// The error to count, or the error that caused the retries.
         name: Option<String>,
-        /// The fact's value: "= 10", ">= 1", "< 30s".
+        /// The condition that the fact must satisfy: "= 10", ">= 1", "< 30s".
         is: Comparison,
-        /// The step at which the fact is measured. Without it, the fact is measured at the end.
+        /// The id of the step at which the fact is measured. If omitted, it is measured at the end.
         after: Option<String>,
-        /// Time after that step.
+        /// The delay after the step that `after` names.
         #[serde(default, skip_serializing_if = "is_default")]
         wait: Span,
-        /// The seeds on which it must be met: "every-seed", "some-seed", "rate >= 0.2".
+        /// The seeds on which the expectation must be met: "every-seed", "some-seed", or "rate >= 0.2".
         #[serde(default, skip_serializing_if = "is_default")]
         over: Tolerance,
-        /// A text for the report, printed if the expectation is met.
+        /// Text that the report prints if the expectation is met.
         say: Option<String>,
     },
 }

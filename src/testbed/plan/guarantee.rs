@@ -1,22 +1,22 @@
-//! The guarantees, each with its meaning and its possible subjects.
+//! The guarantees that the checker verifies, and the subjects that each can apply to.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::named;
 
-/// The kind of thing that has a name.
+/// The kind of entity that a name in a scenario refers to.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[allow(missing_docs)]
 pub enum Subject {
     Broker,
-    /// A controller that is not a broker.
+    /// A dedicated controller.
     Controller,
     Producer,
     Group,
     Member,
     Reader,
-    /// An HTTP service outside of the cluster.
+    /// An HTTP service outside the cluster.
     Service,
     Topic,
     Partition,
@@ -25,7 +25,7 @@ pub enum Subject {
 }
 
 impl Subject {
-    /// Returns the kind with its article.
+    /// Returns a noun phrase for messages: `a broker`.
     pub fn word(self) -> &'static str {
         match self {
             Subject::Broker => "a broker",
@@ -44,7 +44,7 @@ impl Subject {
 
 macro_rules! guarantees {
     ($($(#[$doc:meta])* $name:ident: $($subject:ident)+;)*) => {
-        /// A guarantee that a checker judges.
+        /// A property that the checker verifies against the history.
         #[derive(
             Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize, JsonSchema,
         )]
@@ -54,10 +54,10 @@ macro_rules! guarantees {
         }
 
         impl Guarantee {
-            /// Every guarantee, in the order of reports.
+            /// Every guarantee, in report order.
             pub const ALL: &[Guarantee] = &[$(Guarantee::$name),*];
 
-            /// Returns the possible subjects, the usual one first.
+            /// Returns the kinds of subject that it applies to, with the usual one first.
             pub fn subjects(self) -> &'static [Subject] {
                 match self {
                     $(Guarantee::$name => &[$(Subject::$subject),+],)*
@@ -68,97 +68,105 @@ macro_rules! guarantees {
 }
 
 guarantees! {
-    /// The group's handlers finish no record twice.
+    /// The group's handlers never finish a record twice.
     ProcessedAtMostOnce: Group Reader;
-    /// At the end the group's handlers have finished every acknowledged record. One that Kafka lost first is a violation.
+    /// By the end of the trial, the group's handlers have finished every acknowledged record. A record that Kafka lost
+    /// before it was processed is a violation too.
     ProcessedAtLeastOnce: Group Reader;
-    /// Every acknowledged record is processed, none twice.
+    /// Every acknowledged record is processed, and none is processed twice.
     ProcessedExactlyOnce: Group Reader;
-    /// No record has two effects in the group's sink.
+    /// No record has more than one effect in the group's sink.
     EffectAtMostOnce: Group Reader;
-    /// At the end every acknowledged record has an effect in the group's sink.
+    /// By the end of the trial, every acknowledged record has an effect in the group's sink.
     EffectAtLeastOnce: Group Reader;
-    /// Every acknowledged record has one effect in the group's sink, and no more.
+    /// Every acknowledged record has exactly one effect in the group's sink.
     EffectExactlyOnce: Group Reader;
-    /// The records of each key have their first effects in the order of their offsets.
+    /// For each key, the first effects of its records occur in offset order.
     EffectsInKeyOrder: Group Reader;
-    /// At the end the group's handlers have finished every acknowledged record that Kafka has not lost. It judges the
-    /// consumers alone.
+    /// By the end of the trial, the group's handlers have finished every acknowledged record that Kafka did not lose.
+    /// This checks the consumers in isolation.
     SurvivingRecordsProcessed: Group Reader;
-    /// In each partition the records of one producer are in the order in which they were first sent.
+    /// Within each partition, a producer's records appear in the order in which they were first sent.
     PartitionOrder: Topic Partition Producer;
-    /// The records of one key are in one partition, in the order in which they were first sent.
+    /// All records with the same key are in one partition, in the order in which they were first sent.
     KeyOrder: Topic Partition Producer;
-    /// A group gets the records of a topic in the order in which they were sent, whatever their partition. Kafka does
-    /// not promise this.
+    /// A group receives a topic's records in the order in which they were sent, even across partitions. Kafka does not
+    /// promise this.
     TopicOrder: Group;
-    /// One send is one record in the log. For a real program, a record that it sends again after a failure counts too.
+    /// No send is appended to the log more than once. For a real program, resending a record after a failure counts as
+    /// a duplicate too.
     NoDuplicateAppend: Topic Partition Producer;
-    /// Every acknowledged record is in the log at the end, at its offset.
+    /// At the end of the trial, every acknowledged record is still in the log at its acknowledged offset.
     AckedRecordsSurvive: Topic Partition Producer;
-    /// No commit of the group covers a record that its handlers had not finished.
+    /// No offset commit covers a record that the group's handlers had not finished.
     NoCommitPassesUnprocessed: Group Reader;
-    /// Each member starts at the group's last accepted commit, and only members commit.
+    /// Each member starts reading at the group's last accepted commit, and only members commit.
     PositionsFollowCommits: Group;
-    /// All reads of one offset return the same record.
+    /// Every read of an offset returns the same record.
     OffsetsAgree: Topic Partition;
-    /// A consumer gets rising offsets, until its next assignment or seek.
+    /// The offsets that a consumer receives increase, until its next assignment or seek.
     MonotonicPolls: Group Reader;
-    /// In each generation of the group a partition has one owner.
+    /// In each generation of the group, a partition has a single owner.
     OneOwner: Group;
-    /// A member cannot commit for a partition that it still reads, once another member has got that partition.
+    /// Once a partition has been assigned to another member, a previous owner that still reads it cannot commit offsets
+    /// for it.
     ZombiesCannotCommit: Group;
-    /// In a rebalance a member gives up only the partitions that it does not keep. The eager protocol does not promise
-    /// this.
+    /// In a rebalance, a member revokes only the partitions that move to another member. The eager protocol does not
+    /// promise this.
     OnlyMovedPartitionsStop: Group;
-    /// A static member that starts again within its session gets its partitions back, without a rebalance.
+    /// A static member that restarts within its session timeout gets its partitions back without a rebalance.
     StaticMembersKeepPartitions: Group;
-    /// The group skips no record.
+    /// The group never skips a record.
     NoSkip: Group Reader;
-    /// After all faults have ended, the group catches up with its topics.
+    /// Once all faults are repaired, the group catches up with its topics.
     LagDrains: Group;
-    /// After all faults have ended, the group becomes stable.
+    /// Once all faults are repaired, the group becomes stable.
     GroupSettles: Group;
-    /// No two replicas show different records at one offset, and at the end their logs are equal.
+    /// No two replicas expose different records at the same offset, and their logs are identical at the end of the
+    /// trial.
     ReplicasAgree: Cluster Topic Partition;
-    /// The group read only below the high watermark, the log still has these records at the end, and no offset returned two
-    /// different ones.
+    /// The group reads only below the high watermark, the records it read are still in the log at the end, and no
+    /// offset returns two different records.
     CommittedReadsStable: Group Reader;
-    /// Every send of the producer is acknowledged, and every transaction that it asks to commit is committed.
+    /// Every send of the producer is acknowledged, and every transaction that it tries to commit is committed.
     WritesAccepted: Producer;
-    /// The controllers' quorum has one leader per epoch, and no committed metadata changes: of = "cluster".
+    /// The controller quorum has at most one leader per epoch, and committed metadata never changes: of = "cluster".
     QuorumAgrees: Cluster;
-    /// After all faults have ended, every partition has a leader, its full ISR and equal logs: of = "cluster".
+    /// Once all faults are repaired, every partition has a leader, a full ISR and identical logs: of = "cluster".
     ClusterHeals: Cluster Topic Partition;
-    /// A committed transaction is in the log with all of its records, and an aborted one with none that count.
+    /// All records of a committed transaction are in the log as committed, and no record of an aborted transaction is.
     TransactionsAtomic: Topic Producer Group;
-    /// The group gets no record of a transaction that is aborted or still open.
+    /// The group never receives a record of an aborted or open transaction.
     ReadCommitted: Group Reader;
-    /// In each partition the transactions of one transactional.id follow each other in the order in which they began.
+    /// Within each partition, the transactions of one transactional.id appear in the order in which they began.
     TransactionsInOrder: Topic Partition;
-    /// After all faults have ended, no transaction stays open: each one is committed or aborted.
+    /// Once all faults are repaired, every transaction is committed or aborted; none stays open.
     NoHangingTransaction: Topic Partition;
-    /// After all transactions have ended, consumers with read_committed can read each log to its end.
+    /// Once all transactions have ended, read_committed consumers can read each log to its end.
     LastStableOffsetAdvances: Topic Partition;
-    /// No two transactions got records of each other, directly or through others (Jepsen's G1c).
+    /// No two transactions read each other's records, directly or transitively (anomaly G1c in Jepsen).
     NoReadCycle: Cluster;
-    /// No two transactions wrote to two partitions in opposite orders (Jepsen's G0). Kafka does not promise this.
+    /// No two transactions write to two partitions in opposite orders (anomaly G0 in Jepsen). Kafka does not promise
+    /// this.
     NoWriteCycle: Cluster;
-    /// A leader locks a record for one member of a share group at a time, and no more often than the limit of deliveries.
+    /// A leader locks a record for one share group member at a time, and no more often than the delivery count limit
+    /// allows.
     OneLockHolder: Group;
-    /// A share group never gets a record again after a member was told that it is accepted or rejected.
+    /// A share group never receives a record again once its acceptance or rejection has been confirmed to a member.
     AcknowledgedIsFinal: Group;
-    /// A group finishes the records of each partition in the order of their offsets. A share group does not promise this.
+    /// A group finishes the records of each partition in offset order. A share group does not promise this.
     ProcessedInOrder: Group;
-    /// No broker, coordinator or client library does what Kafka never does, whatever the settings: of = "cluster". Writes are
-    /// confirmed when they are replicated, and a poll has the records at its position that it may see.
+    /// Brokers, coordinators and client libraries obey the rules of the Kafka protocol that hold under any
+    /// configuration: of = "cluster". For example, a write is acknowledged only once it is replicated as requested, and
+    /// a poll returns the visible records at the consumer's position.
     ProtocolConformance: Cluster;
 }
 
 named!(Guarantee);
 
 impl Guarantee {
-    /// True if it asks on which records a group has worked. A real program shows that only by its effects.
+    /// True if checking it requires knowing which records a group processed. A real program reveals that only through
+    /// its effects.
     pub fn is_about_work(self) -> bool {
         use Guarantee::*;
         matches!(self, ProcessedAtMostOnce | ProcessedAtLeastOnce | ProcessedExactlyOnce)

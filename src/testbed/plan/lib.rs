@@ -1,8 +1,23 @@
-//! One trial, written out: cluster, settings, workload and every fault, explicit and serialisable.
+//! The complete, serialisable description of one trial: cluster, configuration, workload, faults and expectations.
 //!
-//! A scenario file is a plan in TOML; a campaign draws one from a seed; shrinking edits one. The plan and
-//! the seed decide everything that happens: the seed picks latencies, interleavings and torn pages, the
-//! plan all that a person would want to read or change.
+//! A scenario file is a [`Plan`] in TOML, a campaign generates one from a seed, and shrinking edits one. The plan and
+//! the seed together determine everything that happens. The plan holds what a person would want to read or change; the
+//! seed chooses latencies, interleavings and torn pages.
+//!
+//! The doc comments of the serialisable types are user documentation: `retrial explain`, the JSON Schema and the
+//! reference are generated from them.
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `whole` | [`Plan`], its run and network options, and [`Step`] |
+//! | `cluster`, `placement` | brokers, controllers and topics; the default replica assignment |
+//! | `actor`, `clients` | producers, groups and readers; their typed client configurations |
+//! | `program`, `effect`, `service` | real programs, their observable effects, and the HTTP services they call |
+//! | `trigger`, `action`, `chaos` | when a step fires, what it does, and random faults |
+//! | `expect`, `guarantee`, `cause`, `exemption` | expectations, and the vocabulary of verdicts |
+//! | `times` | time limits derived from a plan |
+//! | `apache` | the parts of a plan that cannot run on Apache Kafka |
+//! | `duration`, `settings`, `written` | serde support for durations, `config` tables and values with several forms |
 
 mod action;
 mod actor;
@@ -49,5 +64,5 @@ pub use service::{RealServer, ServicePlan};
 pub use trigger::{EventName, Trigger};
 pub use whole::{End, NetworkPlan, Plan, RunPlan, Step};
 
-/// Settings by Kafka's names, values as text.
+/// Settings by Kafka's property names, with their values as strings.
 pub type ConfigMap = IndexMap<String, String>;

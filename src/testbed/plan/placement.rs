@@ -1,13 +1,13 @@
-//! The replicas of the topics that exist at the start.
+//! Replica assignment for the topics that exist when the trial starts.
 
 use retrial_types::{BrokerId, SortedMap, node_id};
 
 use super::Plan;
 
-/// Returns the replicas of each partition of each topic, in the plan's order; the first one is the preferred leader.
+/// Returns the replicas of each partition of each topic, in plan order, with the preferred leader first.
 ///
-/// They are as the plan says, or else on brokers in turn: each topic and each partition begins with the next broker. With
-/// racks, the order of brokers alternates between racks.
+/// A topic without explicit `replicas` is assigned round-robin: each topic, and each partition within it, starts one
+/// broker further on. If racks are configured, consecutive brokers are in different racks where possible.
 pub fn replicas_of_topics(plan: &Plan) -> Vec<Vec<Vec<BrokerId>>> {
     let order = by_turns(plan.cluster.brokers.max(1), &plan.cluster.racks);
     let mut topics = Vec::new();
@@ -26,7 +26,7 @@ pub fn replicas_of_topics(plan: &Plan) -> Vec<Vec<Vec<BrokerId>>> {
     topics
 }
 
-/// Returns the brokers in an order that alternates between racks; by number without racks.
+/// Returns the brokers in rack-alternating order, or by id if there are no racks.
 fn by_turns(brokers: u32, racks: &[String]) -> Vec<BrokerId> {
     let mut places: SortedMap<&str, usize> = SortedMap::new();
     let mut order: Vec<(usize, i32)> = Vec::new();
@@ -40,7 +40,7 @@ fn by_turns(brokers: u32, racks: &[String]) -> Vec<BrokerId> {
     order.into_iter().map(|(_, id)| BrokerId(id)).collect()
 }
 
-/// Returns the broker ids of names like `b2`.
+/// Converts names such as `b2` to broker ids.
 fn ids(names: &[String]) -> Vec<BrokerId> {
     names.iter().filter_map(|name| node_id(name)).collect()
 }

@@ -1,4 +1,4 @@
-//! Real programs in place of simulated clients.
+//! Real programs that replace simulated clients.
 
 use indexmap::IndexMap;
 
@@ -7,16 +7,17 @@ use crate::{GroupPlan, Plan, ProducerPlan};
 /// A command and its arguments.
 pub type Command = Vec<String>;
 
-/// The environment variables of a program. {member} is its machine's name, with `-` for `/`, and {i} its number.
+/// A program's environment variables. `{member}` expands to its machine name, with `/` replaced by `-`, and `{i}` to
+/// its number.
 pub type Environment = IndexMap<String, String>;
 
 impl Plan {
-    /// False if real time or a real server takes part.
+    /// True if the trial is deterministic, which it is unless it uses real time or a real server.
     pub fn is_repeatable(&self) -> bool {
         !self.run.real_time && self.services.values().all(|service| service.real.is_none())
     }
 
-    /// True if a real program takes part.
+    /// True if any client is a real program.
     pub fn has_programs(&self) -> bool {
         self.producers.values().any(ProducerPlan::is_program)
             || self.groups.values().any(GroupPlan::is_program)
@@ -24,7 +25,7 @@ impl Plan {
 }
 
 impl ProducerPlan {
-    /// True if a real program takes its place.
+    /// True if the producer is a real program.
     pub fn is_program(&self) -> bool {
         self.program.is_some()
     }

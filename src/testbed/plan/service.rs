@@ -1,4 +1,4 @@
-//! Services outside of the cluster that real programs call.
+//! External services that real programs call.
 
 use std::fmt;
 
@@ -7,35 +7,36 @@ use serde::{Deserialize, Serialize};
 
 use super::SpanRange;
 
-/// A simulated HTTP service. Programs find it under its name: http://payments/charges.
+/// A simulated HTTP service. Its name is its host name: http://payments/charges.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct ServicePlan {
     /// The port that it listens on.
     pub port: u16,
-    /// The time from a call, which does its work at once, to the answer.
+    /// The time until the service responds. The call itself takes effect as soon as it arrives.
     pub latency: SpanRange,
-    /// The status of its answers.
+    /// The HTTP status of its responses.
     pub status: u16,
-    /// The body of its answers.
+    /// The body of its responses.
     pub body: String,
-    /// The header by which it knows a call that is made again: "Idempotency-Key". It then answers, and does no work.
+    /// The request header by which the service recognises a retry: "Idempotency-Key". It responds to a retry without
+    /// repeating the effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idempotency_key: Option<String>,
-    /// The share of calls that fail with status 500, and do no work: 0.1.
+    /// The fraction of calls that fail with status 500 and have no effect: 0.1.
     #[serde(skip_serializing_if = "is_zero")]
     pub fails: f64,
-    /// The share of calls that do their work, and whose answer is lost: 0.1.
+    /// The fraction of calls that take effect but whose response is lost: 0.1.
     #[serde(skip_serializing_if = "is_zero")]
     pub loses_responses: f64,
-    /// A real server that answers instead, in any protocol: "localhost:5432". Programs reach it under this address, or at
-    /// this port of the service. The other keys do not apply, and such a run cannot be repeated exactly.
+    /// The address of a real server, of any protocol, to use instead: "localhost:5432". Programs reach it at this
+    /// address, or at the service's name and this port. The other keys do not apply, and the run is not deterministic.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub real: Option<RealServer>,
 }
 
-/// The address of a server outside of the simulated world: `localhost:5432`.
+/// The address of a server outside the simulation: `localhost:5432`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 #[allow(missing_docs)]
@@ -52,7 +53,7 @@ impl TryFrom<String> for RealServer {
         let server = parts.and_then(|(host, port)| {
             Some(RealServer { host: host.to_owned(), port: port.parse().ok()? })
         });
-        server.ok_or_else(|| format!("`{text}` is no address like localhost:5432"))
+        server.ok_or_else(|| format!("`{text}` is not an address like localhost:5432"))
     }
 }
 

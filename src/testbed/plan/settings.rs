@@ -1,4 +1,4 @@
-//! `config` tables: settings with Kafka's names, and with values as in a properties file.
+//! Serde and JSON Schema support for `config` tables, which map Kafka's property names to strings.
 
 use std::fmt;
 
@@ -9,13 +9,13 @@ use serde::{Deserialize, Deserializer};
 
 use super::ConfigMap;
 
-/// Reads a table whose values may also be numbers, true or false, or lists.
+/// Deserialises a `config` table, converting numbers, booleans and lists to strings as in a properties file.
 pub(crate) fn settings<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ConfigMap, D::Error> {
     let given: IndexMap<String, Setting> = Deserialize::deserialize(deserializer)?;
     Ok(given.into_iter().map(|(name, value)| (name, value.0)).collect())
 }
 
-/// Reads such a table where it may be missing.
+/// Deserialises an optional `config` table.
 pub(crate) fn some_settings<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Option<ConfigMap>, D::Error> {
@@ -32,7 +32,7 @@ impl<'de> Deserialize<'de> for Setting {
             type Value = Setting;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a value: text, a number, true or false, or a list of these")
+                f.write_str("a string, a number, a boolean, or a list of these")
             }
 
             fn visit_str<E: Error>(self, value: &str) -> Result<Setting, E> {
@@ -68,7 +68,7 @@ impl<'de> Deserialize<'de> for Setting {
     }
 }
 
-/// Returns a reference to the schema of a side's settings.
+/// Returns a reference to the schema of one side's settings, such as the producer's.
 fn of_side(side: &str) -> Schema {
     json_schema!({ "$ref": format!("#/$defs/{side} settings") })
 }
@@ -93,7 +93,7 @@ pub(crate) fn group_settings(_: &mut SchemaGenerator) -> Schema {
     of_side("group")
 }
 
-/// Returns the same for the settings of single members, by member.
+/// Returns the schema of the per-member `config` tables.
 pub(crate) fn member_settings(_: &mut SchemaGenerator) -> Schema {
     let member = json_schema!({
         "type": "object",

@@ -1,35 +1,35 @@
-//! The times in a plan, and how long its trial may take because of them.
+//! Time limits that are derived from the durations in a plan.
 
 use std::time::Duration;
 
 use super::{Action, App, CommitEvery, End, Plan, ProducerPlan, Span, Start, Trigger};
 
-/// The time that a trial has for everything without a time of its own. With Kafka's defaults a member may wait 305 s until
-/// its group is complete, and several such waits may follow each other.
+/// The allowance for everything whose duration the plan does not state. With Kafka's defaults a member may wait 305 s
+/// for its group to form, and several such waits may follow each other.
 const TIME_TO_SETTLE: Duration = Duration::from_secs(3600);
 
-/// The default of `run.idle-timeout`. `max.poll.interval.ms` and `metadata.max.age.ms` are five minutes, and kafka-python's
-/// requests time out after 305 s.
+/// The default of `run.idle-timeout`. It exceeds `max.poll.interval.ms` and `metadata.max.age.ms` (five minutes each)
+/// and kafka-python's request timeout (305 s).
 const IDLE_TIMEOUT: Duration = Duration::from_secs(360);
 
-/// The same in real time, where a person waits.
+/// The default in real time, where a person is waiting.
 const IDLE_TIMEOUT_IN_REAL_TIME: Duration = Duration::from_secs(60);
 
 impl Plan {
-    /// Returns how long the trial waits for a real program while nothing makes progress.
+    /// Returns how long the trial waits for a real program while there is no progress.
     pub fn idle_timeout(&self) -> Duration {
         let default = if self.run.real_time { IDLE_TIMEOUT_IN_REAL_TIME } else { IDLE_TIMEOUT };
         self.run.idle_timeout.map_or(default, |timeout| timeout.0)
     }
 
-    /// Returns the longest virtual time of the trial. Without `run.limit`, that is an hour more than the plan itself
-    /// takes.
+    /// Returns the trial's limit in virtual time: `run.limit`, or by default an hour more than the plan's own schedule.
     pub fn limit(&self) -> Span {
         let spare = TIME_TO_SETTLE.saturating_add(self.run.idle_timeout.unwrap_or_default().0);
         self.run.limit.unwrap_or_else(|| Span(self.last_moment().saturating_add(spare)))
     }
 
-    /// Returns the last moment that the plan names. By then every step is due, and every producer has sent its records.
+    /// Returns the end of the plan's schedule: the time by which every timed step is due and every producer has sent
+    /// its records.
     pub fn last_moment(&self) -> Duration {
         let end = match self.run.end {
             End::At(end) => end.0,
@@ -52,8 +52,8 @@ impl Plan {
         moments.fold(end.max(steps), Duration::max).saturating_add(waits)
     }
 
-    /// Returns the longest time for which nothing new may come of the plan's programs and faults, although they go on. A
-    /// consumer that has lost its progress first processes all records again.
+    /// Returns the longest time for which the plan's applications and faults can legitimately show no progress. This
+    /// includes a consumer that has lost its offsets and reprocesses all records.
     pub fn longest_pause(&self) -> Duration {
         let records: u64 = self.producers.values().map(|producer| producer.records).sum();
         let producers = self.producers.values().flat_map(|producer| {
@@ -73,7 +73,7 @@ impl Plan {
 }
 
 impl ProducerPlan {
-    /// Returns the time that it takes to send all records at its pace, if nothing is in its way.
+    /// Returns the minimum time needed to send all records at the configured interval.
     pub fn shortest_load(&self) -> Duration {
         times(self.every.min.0, self.records.saturating_sub(1))
     }

@@ -11,30 +11,31 @@ use super::{RecordAt, Span};
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 #[allow(missing_docs, reason = "a doc line would be part of the schema")]
 pub enum Trigger {
-    /// Time since the trial began.
+    /// The time at which the step fires, measured from the start of the trial.
     At(Span),
-    /// At the end of the `count`-th matching event, before any other event. With `after`, only events since that step
-    /// count. With `record`, the event concerns that record: a commit that covers it, or a poll that returned it.
+    /// Fires immediately after the `count`-th matching event, before any other event. With `after`, only events since
+    /// that step count. With `record`, the event must concern that record, such as a commit that covers it or a poll
+    /// that returns it.
     When {
-        /// The event that it waits for.
+        /// The event to wait for.
         #[serde(rename = "when")]
         event: EventName,
-        /// The machine, client, topic or partition of the event.
+        /// The machine, client, topic or partition at which the event must occur.
         of: Option<String>,
-        /// The record that the event concerns: orders-0@2.
+        /// The record that the event must concern: orders-0@2.
         record: Option<RecordAt>,
         /// The number of matching events to wait for.
         #[serde(default = "one")]
         count: u64,
-        /// The step that must fire first.
+        /// The id of the step that must fire first.
         after: Option<String>,
     },
-    /// Some time after another step fired.
+    /// Fires some time after another step.
     After {
-        /// The step that must fire first.
+        /// The id of the step that must fire first.
         #[serde(rename = "after")]
         step: String,
-        /// Time after that step.
+        /// The delay after the step that `after` names.
         #[serde(default)]
         wait: Span,
     },
@@ -55,7 +56,7 @@ pub(crate) fn one() -> u64 {
     1
 }
 
-/// Events a step or an actor can wait for.
+/// An event that a step or a client's start can wait for.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize, JsonSchema,
 )]
@@ -63,103 +64,104 @@ pub(crate) fn one() -> u64 {
 pub enum EventName {
     /// A producer's send() was called.
     Sent,
-    /// A leader appended a batch to a topic's partition.
+    /// A leader appended a batch to a partition.
     Appended,
-    /// A producer learnt that its record was acknowledged.
+    /// A producer received the acknowledgement of a record.
     Acked,
-    /// A producer learnt that its send failed, or that the outcome stays unknown.
+    /// A send failed, or ended with an unknown outcome.
     Failed,
-    /// A producer has sent all records, knows the outcome of each, and is closed.
+    /// A producer has sent all of its records, has the result of each, and is closed.
     Done,
     /// A consumer's poll() returned records.
     Polled,
-    /// A handler started to process a record.
+    /// A handler started processing a record.
     Processing,
     /// A handler finished a record.
     Processed,
-    /// A consumer sent a commit, and has no answer yet.
+    /// A consumer sent an offset commit and has not received the response yet.
     Committing,
     /// A consumer's commit was accepted.
     Committed,
     /// A consumer's commit failed.
     CommitFailed,
-    /// A member got its assignment in a new generation of its group.
+    /// A member received its assignment in a new generation of its group.
     Joined,
-    /// A consumer knows the offset at which it starts to read a partition.
+    /// A consumer determined the offset at which it starts reading a partition.
     Positioned,
-    /// A member left its group: it was closed, or max.poll.interval.ms passed.
+    /// A member left its group, because it was closed or exceeded max.poll.interval.ms.
     Left,
-    /// A group completed a rebalance: a new generation has its assignment.
+    /// A group completed a rebalance: the new generation has its assignment.
     Rebalanced,
-    /// A machine's program has started.
+    /// A machine's process started.
     Started,
-    /// A log was truncated: recovery found a partly written batch, or a follower had records that its leader lacks.
+    /// A log was truncated, because recovery found a partially written batch or a follower had records that its leader
+    /// lacks.
     Truncated,
-    /// The controller made another replica the leader of a partition; `of` may be that replica's broker.
+    /// The controller elected a new leader for a partition. `of` may name the new leader.
     Elected,
-    /// A broker learnt that it leads a partition.
+    /// A broker learnt that it is the leader of a partition.
     Leads,
     /// A follower fetched a batch from its leader.
     Replicated,
     /// A follower learnt that its log diverges from its leader's, and has not truncated it yet.
     Diverged,
-    /// A leader asked the controller to change the ISR, and has no answer yet.
+    /// A leader sent an AlterPartition request to change the ISR, and has not received the response yet.
     IsrChangeRequested,
-    /// The controller removed replicas from a partition's ISR; `of` may be a broker that left it.
+    /// The controller removed replicas from a partition's ISR. `of` may name a broker that left it.
     IsrShrunk,
-    /// The controller added replicas to a partition's ISR; `of` may be a broker that joined it.
+    /// The controller added replicas to a partition's ISR. `of` may name a broker that joined it.
     IsrExpanded,
-    /// A controller became the active one.
+    /// A controller became the active controller.
     ControllerElected,
-    /// The controller fenced a broker: its session ended, or it shut down.
+    /// The controller fenced a broker, because its session expired or it shut down.
     Fenced,
     /// The controller unfenced a broker, which can now lead partitions.
     Unfenced,
-    /// A call of an application or a client failed, or a handler failed.
+    /// A client call, an application call or a handler failed.
     Error,
     /// A program called beginTransaction().
     TransactionBegun,
     /// A member added the offsets of its batch to its transaction.
     OffsetsSent,
-    /// A program called commitTransaction() or abortTransaction(), and has no answer yet.
+    /// A program called commitTransaction() or abortTransaction(), and the call has not returned yet.
     TransactionEnding,
     /// A program learnt that its transaction is committed.
     TransactionCommitted,
     /// A program learnt that its transaction is aborted.
     TransactionAborted,
-    /// A coordinator decided how a transaction ends.
+    /// A transaction coordinator decided to commit or abort a transaction.
     TransactionDecided,
-    /// A service has done the work of a call, and has not answered yet.
+    /// A call to a service took effect, and the service has not responded yet.
     Called,
-    /// A broker has recovered its logs, and listens.
+    /// A broker finished log recovery and is accepting connections.
     Ready,
-    /// A log was read from the disk at a start, and had no partly written batch.
+    /// A log was loaded at startup and contained no partially written batch.
     Recovered,
-    /// A log's records are on the disk.
+    /// A log was synced to disk.
     Synced,
-    /// A leader recognised a retry, and has not answered it yet.
+    /// A leader recognised a batch as a retry, and has not responded yet.
     Deduplicated,
-    /// A leader refused a batch.
+    /// A leader rejected a batch.
     AppendRejected,
-    /// Retention or an operator moved the start of a log.
+    /// Retention or an operator advanced a log start offset.
     LogStartMoved,
     /// Compaction rewrote a log.
     Compacted,
-    /// A broker learnt that it follows a partition.
+    /// A broker learnt that it is a follower of a partition.
     Follows,
     /// A replica's high watermark moved.
     HighWatermarkMoved,
-    /// A leader got the controller's answer to its change of the ISR.
+    /// A leader received the controller's response to its AlterPartition request, whether accepted or rejected.
     IsrChangeCompleted,
     /// The controller created a partition.
     Created,
-    /// The controller found no replica that may lead a partition.
+    /// The controller found no replica that is eligible to lead a partition.
     Leaderless,
-    /// The controller gave a partition other replicas.
+    /// The controller changed a partition's replicas.
     Reassigned,
     /// The controller deleted a topic.
     TopicDeleted,
-    /// The controller registered a new process of a broker.
+    /// The controller registered a new broker process.
     Registered,
     /// A controller voted for a candidate.
     Voted,
@@ -167,35 +169,36 @@ pub enum EventName {
     MetadataAppended,
     /// A broker applied metadata.
     MetadataApplied,
-    /// A coordinator read a group from its log, or a leader the state of a share group.
+    /// A coordinator loaded a group from its log, or a leader loaded the state of a share group.
     GroupLoaded,
     /// A coordinator added a member to its group.
     MemberAdded,
     /// A coordinator removed a member from its group.
     MemberRemoved,
-    /// A coordinator began a rebalance.
+    /// A coordinator started a rebalance.
     RebalanceStarted,
-    /// A group of KIP-848 came closer to its assignment. Classic groups have only `rebalance-started` and `rebalanced`.
+    /// A KIP-848 group took a reconciliation step towards its target assignment. Classic groups have only
+    /// `rebalance-started` and `rebalanced`.
     Rebalancing,
-    /// A coordinator accepted offsets, and has not answered yet.
+    /// A coordinator accepted an offset commit, and has not responded yet.
     OffsetsAccepted,
-    /// A coordinator refused offsets.
+    /// A coordinator rejected an offset commit.
     OffsetsRejected,
     /// A coordinator deleted committed offsets.
     OffsetsRemoved,
-    /// A transaction coordinator could not write a marker.
+    /// A partition rejected a marker from a transaction coordinator.
     MarkerRejected,
-    /// A leader locked records for a member of a share group.
+    /// A leader locked records for a share group member.
     Acquired,
-    /// A leader ended the lock of a member of a share group.
+    /// A leader released or completed records that were locked for a share group member.
     Settled,
-    /// A member of a share group has the answer to its acknowledgement.
+    /// A share group member received the response to its acknowledgement.
     Acknowledged,
-    /// A member gave up partitions, or lost them.
+    /// A member revoked or lost partitions.
     Revoked,
-    /// A producer sent a batch again.
+    /// A producer retried a batch.
     Retried,
-    /// A producer raised its own epoch.
+    /// A producer bumped its own epoch.
     EpochBumped,
 }
 

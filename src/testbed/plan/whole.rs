@@ -1,4 +1,4 @@
-//! A whole plan: its run, its network and its steps.
+//! The top-level [`Plan`], with its run options, network and steps.
 
 use std::fmt;
 
@@ -17,61 +17,62 @@ use super::{
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 #[allow(missing_docs, reason = "a doc line would be part of the schema")]
 pub struct Plan {
-    /// The name in the report: the scenario's file stem, or the campaign's name. It is no key of files.
+    /// The name in reports: the scenario's file stem, or the campaign's name and seed. Not a key of scenario files.
     #[serde(default)]
     #[schemars(skip)]
     pub name: String,
-    /// The folder of the scenario's file, where its programs are. It is no key of files.
+    /// The directory of the scenario file, which contains its programs. Not a key of scenario files.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(skip)]
     pub folder: String,
-    /// A claim that the scenario shows.
+    /// The claim that the scenario demonstrates.
     pub title: String,
     /// The Kafka release whose defaults apply: 4.1.
     #[serde(default = "profile")]
     pub kafka: String,
-    /// Settings that are given although they have no effect here.
+    /// Settings that the file may contain although the simulation does not model them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ignored: Vec<String>,
-    /// Seed, end and limit of the trial.
+    /// The seed, end condition and time limits of the trial.
     #[serde(default)]
     pub run: RunPlan,
-    /// Latency and packet loss of all links.
+    /// The latency and packet loss of all links.
     #[serde(default)]
     pub network: NetworkPlan,
-    /// Brokers and controllers.
+    /// The brokers and controllers.
     pub cluster: ClusterPlan,
-    /// Older behaviour of Kafka, by key: truncation = "high-watermark".
+    /// Historical bugs to bring back, and other behaviour that differs between Kafka releases: truncation =
+    /// "high-watermark".
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(schema_with = "switches")]
     pub historical_bugs: Behaviour,
-    /// Topics that exist at the start.
+    /// The topics that exist when the trial starts.
     #[serde(default)]
     pub topics: IndexMap<String, TopicPlan>,
-    /// Programs with a producer.
+    /// Applications that produce records.
     #[serde(default)]
     pub producers: IndexMap<String, ProducerPlan>,
     /// Consumer groups.
     #[serde(default)]
     pub groups: IndexMap<String, GroupPlan>,
-    /// Consumers that call assign().
+    /// Standalone consumers, which call assign() instead of joining a group.
     #[serde(default)]
     pub readers: IndexMap<String, ReaderPlan>,
     /// HTTP services that real programs call.
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub services: IndexMap<String, ServicePlan>,
-    /// Faults and actions, each at its time.
+    /// The faults and other actions, each with its trigger.
     #[serde(default, rename = "step")]
     pub steps: Vec<Step>,
-    /// Faults that each seed draws for itself.
+    /// Random faults, generated from the seed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chaos: Option<ChaosPlan>,
-    /// The expected results. Without any, the run reports the verdict of every guarantee.
+    /// The expected results. If there are none, the run reports the verdict of every guarantee.
     #[serde(default, rename = "expect")]
     pub expectations: Vec<Expectation>,
 }
 
-/// Returns the only profile. All defaults come from it.
+/// Returns the only supported Kafka profile, which supplies all defaults.
 fn profile() -> String {
     "4.1".to_owned()
 }
@@ -84,40 +85,42 @@ pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// Seed, end and limit of the trial.
+/// The seed, end condition and time limits of the trial.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct RunPlan {
-    /// The seed of all random choices.
+    /// The seed that determines every random choice.
     pub seed: u64,
-    /// The end of load and faults: "quiescent", when nothing is left to do, or a time.
+    /// When the workload and the faults end: at a fixed time, or "quiescent", once nothing is left to do.
     pub end: End,
-    /// True if all faults end and all machines start before the trial is judged. With false, the trial ends with its
-    /// faults, and no log is read back.
+    /// Whether all faults are repaired and all machines restarted before the trial is checked. If false, the trial ends
+    /// with its faults in place, and the logs are not read back.
     #[serde(skip_serializing_if = "Clone::clone")]
     pub heal: bool,
-    /// The longest virtual time of the load, and again of what comes after it. Without it, there is an hour more than the
-    /// file's own times take. Work that the limit cuts off is unknown, not lost.
+    /// The limit in virtual time for the workload, and separately for the phases after it. If omitted, it is an hour
+    /// more than the file's own schedule. Work that the limit cuts off is reported as unknown, not as lost.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<Span>,
-    /// How long the trial waits for a real program that has work pending while nothing makes progress. Printing and polling
-    /// are not progress. If the program could still act then, because it sleeps, waits for a response, or holds records that
-    /// it has not committed, its unfinished work is unknown. The default is 6 minutes, a little more than the longest
-    /// timeouts of Kafka's clients, and 1 minute in real time. If a producer is cut off, so is the work of the groups that
-    /// read its topics. When all work is done, the trial still waits once, within this timeout, for the timers that a consumer
-    /// set while it worked: a sleep, a timer with a thread of its own, and any other timed wait of up to 30 seconds. It does
-    /// not see the timers of an event loop (asyncio, Node.js, Go); set `end` to a later time to wait for those.
+    /// How long the trial waits without progress for a real program that has work pending. Printing and polling do not
+    /// count as progress. If the program could still act when the timeout expires, because it is sleeping, waiting for
+    /// a response or holding uncommitted records, its unfinished work is reported as unknown. If a producer is cut off,
+    /// so is the work of the groups that consume its topics. The default is 6 minutes, slightly more than the longest
+    /// timeouts of Kafka's clients, or 1 minute in real time.
+    ///
+    /// When all work is done, the trial waits once more, within this timeout, for timers that a consumer set while
+    /// working: a sleep, a timer with its own thread, or any other timed wait of up to 30 seconds. Timers inside an
+    /// event loop (asyncio, Node.js, Go) are not visible; set `end` to a later time to wait for those.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idle_timeout: Option<Span>,
-    /// True if the trial runs in real time. Its programs are then ordinary processes, or containers, and the run cannot be
-    /// repeated exactly.
+    /// If true, the trial runs in real time. Programs are then ordinary processes or containers, and the run is not
+    /// deterministic.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub real_time: bool,
-    /// The release of Apache Kafka whose own brokers and controllers run, such as "4.4.0", or the folder of an unpacked
-    /// one. Without it they are those of this project.
+    /// Runs the brokers and controllers of Apache Kafka instead of Retrial's: a release such as "4.4.0", or the
+    /// directory of an unpacked one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub apache_kafka: Option<String>,
-    /// The probability that a thread of a real program in Java loses its processor for some milliseconds, before each
+    /// The probability that a thread of a real Java program is preempted for a few milliseconds before each
     /// `synchronized` and each call into `java.util.concurrent`. With 0, and in other languages, threads switch only at
     /// system calls. It has no effect in real time.
     #[serde(skip_serializing_if = "is_default")]
@@ -139,11 +142,11 @@ impl Default for RunPlan {
     }
 }
 
-/// The end of load and faults.
+/// When the workload and the faults end.
 #[derive(Clone, Copy, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub enum End {
-    /// The end is when nothing is left to send, deliver, process or commit, and every step has fired.
+    /// When every step has fired and nothing is left to send, deliver, process or commit.
     Quiescent,
     At(Span),
 }
@@ -167,13 +170,13 @@ impl Written for End {
 
 written!(End as text);
 
-/// Latency and packet loss of all links.
+/// The latency and packet loss of all links.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct NetworkPlan {
-    /// The time that a packet takes, one way.
+    /// The one-way latency of a packet.
     pub latency: SpanRange,
-    /// The probability that a packet is lost. TCP sends it again, so it arrives later and in order.
+    /// The probability that a packet is lost. TCP retransmits it, so the data arrives late but in order.
     pub loss: f64,
 }
 
@@ -185,15 +188,15 @@ impl Default for NetworkPlan {
     }
 }
 
-/// An action on the cluster or its clients, or only a text for the story.
+/// An action on the cluster or its clients, together with the trigger that fires it.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 #[allow(missing_docs)]
 pub struct Step {
-    /// A name for other steps and expectations.
+    /// A name by which other steps and expectations refer to this step.
     pub id: Option<String>,
     pub trigger: Trigger,
     pub action: Action,
-    /// A text for the story at this point.
+    /// Text that the timeline shows when the step fires.
     pub say: Option<String>,
 }

@@ -1,19 +1,19 @@
-//! Values that a scenario file writes in a form of their own: as text, as a number or as a small table.
+//! Serde support for values that a file can write in several forms: as a string, a number, a list or an inline table.
 
 use std::{fmt, marker::PhantomData};
 
 use serde::Deserializer;
 use serde::de::{Error, MapAccess, SeqAccess, Unexpected, Visitor};
 
-/// A value with a form of its own in files.
+/// A value with a custom representation in files. An implementation overrides the forms that it accepts.
 pub(crate) trait Written: Sized {
-    /// The text of the error for a wrong form: `expected ..., found a list`.
+    /// Describes the accepted forms, for errors such as `expected ..., found a list`.
     const EXPECTED: &'static str;
 
     /// # Errors
-    /// A description of the mistake. By default every text is one.
+    /// Returns a message for the user. The default implementation rejects every string.
     fn from_text(_: &str) -> Result<Self, String> {
-        Err(format!("expected {}, found text", Self::EXPECTED))
+        Err(format!("expected {}, found a string", Self::EXPECTED))
     }
 
     fn from_number(_: i64) -> Option<Self> {
@@ -21,19 +21,19 @@ pub(crate) trait Written: Sized {
     }
 
     /// # Errors
-    /// By default every table is one.
+    /// The default implementation rejects every table.
     fn from_table<'de, A: MapAccess<'de>>(_: A) -> Result<Self, A::Error> {
         Err(A::Error::invalid_type(Unexpected::Map, &Self::EXPECTED))
     }
 
     /// # Errors
-    /// By default every list is one.
+    /// The default implementation rejects every list.
     fn from_list<'de, A: SeqAccess<'de>>(_: A) -> Result<Self, A::Error> {
         Err(A::Error::invalid_type(Unexpected::Seq, &Self::EXPECTED))
     }
 }
 
-/// Reads any of the forms that the type allows.
+/// Deserialises any of the forms that the type accepts.
 pub(crate) fn read<'de, T: Written, D: Deserializer<'de>>(deserializer: D) -> Result<T, D::Error> {
     struct Forms<T>(PhantomData<T>);
 
@@ -69,7 +69,8 @@ pub(crate) fn read<'de, T: Written, D: Deserializer<'de>>(deserializer: D) -> Re
     deserializer.deserialize_any(Forms(PhantomData))
 }
 
-/// Serde and JSON Schema for a type that is [`Written`]. With `as text` its `Display` is what is written.
+/// Implements `Deserialize` and `JsonSchema` for a [`Written`] type. `as text` also implements `Serialize` through
+/// `Display`.
 macro_rules! written {
     ($type:ident as text) => {
         $crate::written::written!($type as text, "string");
@@ -112,7 +113,7 @@ macro_rules! written {
     };
 }
 
-/// Implements `Display` as the word that files have for the value: its serde name.
+/// Implements `Display` for unit enums by writing the variant's serde name, which is its spelling in files.
 #[macro_export]
 macro_rules! named {
     ($($type:ty),* $(,)?) => {

@@ -1,4 +1,4 @@
-//! Finds the settings of a scenario file, and those that differ between two files, for games.
+//! Lists the settings of a scenario file and compares those of two versions, for `retrial play`.
 
 use retrial_types::SortedMap;
 use serde::Serialize;
@@ -7,25 +7,25 @@ use toml::{Table, Value};
 use super::explain::{explanations, meanings};
 use super::tree::NAMED;
 
-/// Keys of topics, producers and groups that count as settings, beside all that `config` and `app` contain.
+/// Keys of topics, producers and groups that count as settings, in addition to everything under `config` and `app`.
 const SETTINGS: [&str; 5] = ["client", "members", "partitions", "replicas", "replication-factor"];
 
 /// A setting that a player may change.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 #[allow(missing_docs)]
 pub struct Setting {
-    /// `producers.shop.config.acks`
+    /// The dotted key: `producers.shop.config.acks`.
     pub key: String,
     pub value: Value,
-    /// The possible values, or those of each part of a list; empty if there are too many to list.
+    /// The allowed values (of each element, for a list). Empty if they cannot be enumerated.
     pub choices: Vec<String>,
     pub meaning: String,
 }
 
-/// Returns the settings that a file contains, in its order.
+/// Returns the settings in a file, in source order.
 ///
 /// # Errors
-/// Returns a text if the file is not TOML.
+/// Returns the parser's message if the file is not valid TOML.
 pub fn settings_of(text: &str) -> Result<Vec<Setting>, String> {
     let all = explanations();
     let mut found = Vec::new();
@@ -44,10 +44,10 @@ pub fn settings_of(text: &str) -> Result<Vec<Setting>, String> {
     Ok(found)
 }
 
-/// Returns the keys of the settings that `after` has changed, added or removed.
+/// Returns the keys of the settings that `after` changes, adds or removes.
 ///
 /// # Errors
-/// Returns a text if something else differs, or if a file is not TOML.
+/// Returns a message if anything other than a setting differs, or if either file is not valid TOML.
 pub fn changed_settings(before: &str, after: &str) -> Result<Vec<String>, String> {
     let before = leaves(before)?;
     let after = leaves(after)?;
@@ -57,7 +57,7 @@ pub fn changed_settings(before: &str, after: &str) -> Result<Vec<String>, String
     changed.sort();
     match changed.iter().find(|key| !is_setting(key)) {
         Some(key) => Err(format!(
-            "`{key}` is no setting: only those of topics, clients and brokers may change"
+            "`{key}` is not a setting: only the settings of topics, clients and brokers may change"
         )),
         None => Ok(changed),
     }
@@ -70,17 +70,17 @@ fn is_setting(key: &str) -> bool {
         return parts.next() == Some("config");
     }
     let is_named = section.is_some_and(|section| NAMED.contains(&section));
-    // The second part is the name.
+    // Skip the name of the topic or client.
     let setting = parts.nth(1).unwrap_or_default();
     is_named && (matches!(setting, "config" | "share" | "app") || SETTINGS.contains(&setting))
 }
 
-/// Returns all values that are no tables, by their dotted keys.
+/// Returns all non-table values by their dotted keys.
 fn leaves(text: &str) -> Result<SortedMap<String, Value>, String> {
     Ok(in_order(text)?.into_iter().collect())
 }
 
-/// Returns the same in the order of the file.
+/// Returns all non-table values with their dotted keys, in source order.
 fn in_order(text: &str) -> Result<Vec<(String, Value)>, String> {
     let mut found = Vec::new();
     let root: Table = text.parse().map_err(|error: toml::de::Error| error.message().to_owned())?;
@@ -144,6 +144,6 @@ mod tests {
         ];
         assert_eq!(keys, expected);
         assert_eq!(settings[2].choices, ["all", "-1", "0", "1"]);
-        assert!(settings[0].meaning.starts_with("Copies"), "{:?}", settings[0]);
+        assert!(settings[0].meaning.starts_with("The number of replicas"), "{:?}", settings[0]);
     }
 }

@@ -1,4 +1,5 @@
-//! Explains the names in files and reports, such as terms, settings, guarantees, events and errors.
+//! Implements `retrial explain`: looks up any name in scenario files and reports, such as a key, setting, guarantee,
+//! event or error.
 
 use indexmap::IndexMap;
 use retrial_behaviour::{Switch, switches};
@@ -13,9 +14,9 @@ use super::words::{
     CALLS, CONCEPTS, ERRORS, Examples, Explanation, NAME, PROGRAM_ERRORS, Path, Word, keys, nearest,
 };
 
-const CAUSE: &str = "a cause of a broken guarantee";
+const CAUSE: &str = "a cause of a violation";
 
-/// The enumerations of the plan's types, each with its description and a line of example, in the order of the list.
+/// The plan's enums in listing order: the schema's name for each, its description, and an example template.
 const ENUMERATIONS: [(&str, &str, &str); 15] = [
     ("Guarantee", "a guarantee", "guarantee = {}"),
     ("Cause", CAUSE, "cause = {}"),
@@ -34,11 +35,11 @@ const ENUMERATIONS: [(&str, &str, &str); 15] = [
     ("ClientLibrary", "a value of client", "client = {}"),
 ];
 
-/// Returns all meanings of a name as text. `High Watermark` finds `high-watermark`, `consumer.poll()` finds `poll`, and
-/// `acks=1` finds `acks`.
+/// Returns every meaning of a name as text. Matching is lenient: `High Watermark` finds `high-watermark`,
+/// `consumer.poll()` finds `poll`, and `acks=1` finds `acks`. A deprecated spelling leads to its replacement.
 ///
 /// # Errors
-/// Returns similar known names, the nearest first, if the name is unknown.
+/// If the name is unknown, returns similar names, closest first.
 pub fn explain(name: &str) -> Result<String, Vec<String>> {
     let all = explanations();
     let mut meant: Vec<String> = meanings(&all, name).map(ToString::to_string).collect();
@@ -56,7 +57,7 @@ pub fn explain(name: &str) -> Result<String, Vec<String>> {
         names.retain(|other| *other != found);
     }
     if near.is_empty() {
-        // Users often remember only a part of a long name.
+        // Users often remember only part of a long name.
         names.retain(|other| name.len() >= 3 && other.contains(name));
         names.dedup();
         near.extend(names.into_iter().take(5).map(str::to_owned));
@@ -84,7 +85,7 @@ fn under_new_spelling(all: &[Explanation], name: &str) -> Vec<String> {
     texts
 }
 
-/// Returns the meanings of a name, however it is written.
+/// Returns the entries that match a name, after normalising its spelling.
 pub(crate) fn meanings<'a>(
     all: &'a [Explanation],
     name: &str,
@@ -93,24 +94,24 @@ pub(crate) fn meanings<'a>(
     let name = name.trim_matches(['`', '"', '[', ']']).replace(' ', "-");
     let mut words: Vec<String> = name.split('.').map(str::to_owned).collect();
     if let Some(call) = name.strip_suffix("()") {
-        // The object before the dot may have any name.
+        // The receiver before the dot can have any name.
         words = vec![call.rsplit('.').next().unwrap_or(call).to_owned()];
     } else if name.starts_with("listener.name.") && words.len() > 3 {
-        // A setting of one listener. One of SASL also names a mechanism before the setting.
+        // A per-listener setting. For SASL, a mechanism name precedes the setting too.
         words.drain(..3);
         if !all.iter().any(|one| one.answers_to(&words)) {
             words.remove(0);
         }
     } else if matches!(words.as_slice(), [.., table, _] if table == "env") {
-        // A variable of a program may have any name.
+        // An environment variable can have any name.
         words.pop();
     }
     all.iter().filter(move |one| one.answers_to(&words))
 }
 
-/// Returns every name that has a meaning, by kind, in lines of `width` columns.
+/// Lists every name that can be explained, grouped by kind and wrapped at `width` columns.
 pub fn vocabulary(width: usize) -> String {
-    let mut text = String::from("retrial explain NAME tells what each of these means.\n");
+    let mut text = String::from("Run retrial explain NAME for the meaning of any of these.\n");
     let mut by_kind: IndexMap<String, Vec<String>> = IndexMap::new();
     for one in explanations() {
         by_kind.entry(one.kind).or_default().push(one.name);
@@ -131,7 +132,7 @@ pub fn vocabulary(width: usize) -> String {
     text
 }
 
-/// Returns every name with its meaning: the words of scenario files first, and Kafka's settings last.
+/// Returns the entry of every name, starting with the keys of scenario files and ending with Kafka's settings.
 pub fn explanations() -> Vec<Explanation> {
     let schema = schema::schema();
     let examples = Examples::read();
@@ -153,7 +154,7 @@ pub fn explanations() -> Vec<Explanation> {
     all
 }
 
-/// Explains a value of an enumeration.
+/// Builds the entry of an enum value.
 fn value(word: &Value, kind: &str, example: &str) -> Explanation {
     let name = word["const"].as_str().unwrap_or_default();
     let meaning = word["description"].as_str().unwrap_or_default().replace('\n', " ");
@@ -179,7 +180,7 @@ fn value(word: &Value, kind: &str, example: &str) -> Explanation {
     Explanation { details, paths, ..Explanation::new(name, kind, &meaning) }
 }
 
-/// Explains the exemptions. Verdicts name them, but scenario files do not.
+/// Builds the entries of the exemptions.
 fn exemptions() -> Vec<Explanation> {
     let schema = schema_for!(Exemption).to_value();
     let words = schema["oneOf"].as_array().into_iter().flatten();
@@ -198,7 +199,7 @@ fn exemptions() -> Vec<Explanation> {
     explained.collect()
 }
 
-/// Returns the keys that a step with this action has, those in brackets if it wants.
+/// Returns the keys that an action accepts, with the optional ones in brackets.
 fn action_keys(action: &str) -> Option<String> {
     let schema = schema_for!(Action).to_value();
     let mut actions = schema["oneOf"].as_array()?.iter();
@@ -227,10 +228,10 @@ fn setting(row: &'static Row, examples: &Examples) -> Explanation {
     let mut details = vec![("type", kind(row.kind)), ("default", default.to_owned())];
     let here = match row.support {
         Support::Modelled => None,
-        Support::NotModelled => Some("known to Kafka, not modelled: it has no effect"),
-        Support::Served => Some("has its effect with `retrial serve`, and none in a trial"),
+        Support::NotModelled => Some("a Kafka setting that is not modelled and has no effect"),
+        Support::Served => Some("takes effect with `retrial serve`, but not in a trial"),
     };
-    details.extend(here.map(|here| ("here", here.to_owned())));
+    details.extend(here.map(|here| ("support", here.to_owned())));
     let tables: &[&[&str]] = match row.side {
         Side::Broker => &[&["cluster"]],
         Side::Topic => &[&["topics", NAME], &["step"]],
@@ -267,7 +268,7 @@ fn setting(row: &'static Row, examples: &Examples) -> Explanation {
     Explanation { details, choices, paths, ..Explanation::new(row.name, &kind, row.meaning) }
 }
 
-/// Returns a value that the setting may have: if it is a choice, another one than the default. `None` for a text
+/// Returns an example value for a setting, preferring a choice other than the default. Returns `None` for a string
 /// without a default.
 fn example(row: &Row) -> Option<toml::Value> {
     Some(match row.kind {
@@ -283,18 +284,22 @@ fn example(row: &Row) -> Option<toml::Value> {
     })
 }
 
-/// Returns `None` for an empty text, which is no example.
+/// Returns `None` for an empty string, which would be useless as an example.
 fn text(text: &str) -> Option<toml::Value> {
     (!text.is_empty()).then(|| toml::Value::String(text.to_owned()))
 }
 
-/// Returns the settings that client libraries call by names of their own.
+/// Builds the entries of settings that a client library names differently from Kafka.
 fn own_names(side: Side) -> impl Iterator<Item = Explanation> {
     ClientLibrary::ALL.into_iter().flat_map(move |library| {
         let own = library.own_names(side).iter().filter(|own| own.name != own.kafkas);
         let kind = format!("a {side} setting of {}", library.name());
         own.map(move |own| {
-            Explanation::new(own.name, &kind, &format!("The same as `{}` of Kafka.", own.kafkas))
+            Explanation::new(
+                own.name,
+                &kind,
+                &format!("This library's name for Kafka's `{}`.", own.kafkas),
+            )
         })
     })
 }
@@ -308,7 +313,7 @@ fn behaviour(switch: &'static Switch) -> Explanation {
     }
     let past = switch.choices.iter().find(|choice| **choice != *switch.default());
     details.extend(past.map(|past| ("example", format!("{} = {:?}", switch.key, past.name))));
-    let kind = "a key of [historical-bugs], where Kafka has changed";
+    let kind = "a key of [historical-bugs]";
     let choices = switch.choices.iter().map(|choice| choice.name.to_owned()).collect();
     let paths = vec![Path::below(&["historical-bugs"], switch.key)];
     Explanation { details, choices, paths, ..Explanation::new(switch.key, kind, switch.meaning) }
@@ -316,16 +321,16 @@ fn behaviour(switch: &'static Switch) -> Explanation {
 
 fn kind(kind: Kind) -> String {
     match kind {
-        Kind::Boolean => "true or false".to_owned(),
-        // The largest value of a Java type is left out, because it tells the reader nothing.
+        Kind::Boolean => "a boolean".to_owned(),
+        // An upper bound that is only the maximum of a Java type tells the reader nothing.
         Kind::Int { min, max } | Kind::Long { min, max } if max >= i64::from(i32::MAX) => {
-            format!("a whole number from {min} on")
+            format!("an integer, at least {min}")
         }
         Kind::Int { min, max } | Kind::Long { min, max } => {
-            format!("a whole number from {min} to {max}")
+            format!("an integer from {min} to {max}")
         }
         Kind::Double { min, max } => format!("a number from {min} to {max}"),
-        Kind::Text | Kind::Class | Kind::Password => "text".to_owned(),
+        Kind::Text | Kind::Class | Kind::Password => "a string".to_owned(),
         Kind::OneOf(allowed) => format!("one of {}", allowed.join(", ")),
         Kind::List([]) => "a list".to_owned(),
         Kind::List(allowed) => format!("a list of {}", allowed.join(", ")),
@@ -364,7 +369,7 @@ mod tests {
         assert!(text.starts_with("records: a key of [producers.NAME]"), "keys come first: {text}");
     }
 
-    /// So that a line of example never teaches a mistake.
+    /// Loading the file ensures that every example is valid.
     #[test]
     fn every_key_has_an_example_in_a_file_without_mistakes() {
         let loaded = Scenario::load("examples", "examples.scenario.toml", EXAMPLES, &[]);

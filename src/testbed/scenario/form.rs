@@ -1,4 +1,4 @@
-//! Defines the keys of a scenario file that are not the plan's: its description and its variants.
+//! The keys of a scenario file that are not part of the plan: its metadata and its variants.
 
 use std::{fmt, ops::RangeInclusive};
 
@@ -14,90 +14,90 @@ pub(crate) const VERSION: i64 = 1;
 pub(crate) const ABOUT: [&str; 7] =
     ["scenario", "summary", "takeaway", "teaches", "refutes", "predict", "game"];
 
-/// Keys that describe the scenario for lists, lessons and sweeps. They do not change a trial.
+/// Metadata for listings, lessons and sweeps. It does not affect a trial.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct About {
-    /// The file uses version 1 of the format.
+    /// The version of the file format, which must be 1.
     #[serde(rename = "scenario")]
-    #[expect(dead_code, reason = "it is looked at before anything is read")]
+    #[expect(dead_code, reason = "it is checked before deserialisation")]
     pub version: i64,
-    /// Retrial prints this paragraph before the run.
+    /// A paragraph that is printed before the run.
     pub summary: Option<String>,
-    /// Retrial prints this sentence, the one to remember, after the run.
+    /// The one sentence to remember, printed after the run.
     pub takeaway: Option<String>,
-    /// The scenario explains these terms.
+    /// The terms that the scenario teaches.
     #[serde(default)]
     pub teaches: Vec<String>,
-    /// The scenario disproves these common beliefs.
+    /// The common misconceptions that the scenario disproves.
     #[serde(default)]
     pub refutes: Vec<String>,
-    /// With --ask, Retrial asks this question before the run.
+    /// A multiple-choice question that is asked before the run with --ask.
     pub predict: Option<Prediction>,
-    /// The scenario is a game for `retrial play`.
+    /// Makes the scenario a game for `retrial play`.
     pub game: Option<Game>,
-    /// A file has it in `[run]`.
+    /// Written as `run.seeds` in a file.
     #[schemars(skip)]
     pub seeds: Option<Seeds>,
 }
 
-/// A question that Retrial asks before the run.
+/// A multiple-choice question that is asked before the run.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Prediction {
-    /// Retrial prints this question.
+    /// The question.
     pub ask: String,
-    /// The reader chooses one of these answers.
+    /// The answers to choose from.
     pub options: Vec<String>,
-    /// This is the number of the right answer, counted from 1.
+    /// The number of the correct answer, counting from 1.
     pub answer: usize,
 }
 
-/// The rules of a game: who plays changes settings until every expectation holds on all seeds.
+/// The rules of a game, in which the player changes settings until every expectation is met on all seeds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Game {
-    /// The largest number of settings that the player may change.
+    /// The maximum number of settings that the player may change.
     pub changes: usize,
 }
 
-/// The same scenario with something changed.
+/// A modified copy of the scenario.
 #[derive(Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-#[expect(dead_code, reason = "what changes is laid over the tree of the base, with its places")]
+#[expect(dead_code, reason = "`variants` merges the changes into the base tree, with their spans")]
 pub(crate) struct VariantForm {
-    /// `--variant` selects the variant by this name.
+    /// The name by which `--variant` selects it.
     pub id: String,
-    /// This text replaces the scenario's summary.
+    /// Text that replaces the scenario's summary.
     pub say: Option<String>,
-    /// Retrial merges these tables into the scenario's. Their values take precedence.
+    /// Tables that are merged into the scenario's. Their values take precedence.
     #[serde(default)]
     #[schemars(with = "IndexMap<String, serde_json::Value>")]
     pub set: Laid,
-    /// Topics, producers, groups and readers that only the variant has, as tables like the scenario's.
+    /// Additional topics, producers, groups, readers and services, written as in the scenario.
     #[serde(default)]
     #[schemars(with = "IndexMap<String, serde_json::Value>")]
     pub add: Laid,
-    /// The variant adds these steps to the scenario's.
+    /// Steps that are appended to the scenario's.
     #[serde(default)]
     #[schemars(with = "Vec<Step>")]
     pub step: Laid,
-    /// The variant leaves out these keys of the scenario, such as "producers.shop.config.acks".
+    /// Dotted keys to remove from the scenario, such as "producers.shop.config.acks".
     #[serde(default)]
     pub unset: Vec<String>,
-    /// The variant leaves out the scenario's steps with these ids.
+    /// The ids of the scenario's steps to remove.
     #[serde(default)]
     pub without: Vec<String>,
-    /// These texts describe the scenario's steps in the variant, by step id.
+    /// The `say` texts of the scenario's steps in this variant, by step id.
     #[serde(default)]
     pub step_say: IndexMap<String, String>,
-    /// These expectations replace all of the scenario's.
+    /// Expectations that replace all of the scenario's.
     #[serde(default)]
     #[schemars(with = "Vec<Expectation>")]
     pub expect: Laid,
 }
 
-/// A part of a variant that this type skips, because `variants` merges it into the base's tree and reads it there.
+/// A placeholder that ignores its value. `variants` merges that value into the base tree, where it is deserialised.
 #[derive(Default)]
 pub(crate) struct Laid;
 
@@ -107,7 +107,7 @@ impl<'de> Deserialize<'de> for Laid {
     }
 }
 
-/// The seeds of a sweep: `"1..=200"`, `"0..200"` (without 200), or one number.
+/// The seeds of a sweep: `"1..=200"`, `"0..200"` (excluding 200), or a single number.
 pub(crate) struct Seeds(pub RangeInclusive<u64>);
 
 impl<'de> Deserialize<'de> for Seeds {
@@ -118,7 +118,7 @@ impl<'de> Deserialize<'de> for Seeds {
             type Value = Seeds;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("seeds from one number to another, like \"1..=200\"")
+                f.write_str("a range of seeds, like \"1..=200\"")
             }
 
             fn visit_i64<E: de::Error>(self, seed: i64) -> Result<Seeds, E> {
@@ -129,9 +129,9 @@ impl<'de> Deserialize<'de> for Seeds {
             }
 
             fn visit_str<E: de::Error>(self, text: &str) -> Result<Seeds, E> {
-                range(text).map(Seeds).ok_or_else(|| {
-                    E::custom("expected seeds from one number to another, like \"1..=200\"")
-                })
+                range(text)
+                    .map(Seeds)
+                    .ok_or_else(|| E::custom("expected a range of seeds, like \"1..=200\""))
             }
         }
 

@@ -1,12 +1,27 @@
-//! Reads scenario files (TOML) into plans, reports all of their mistakes at once, and writes plans as files.
+//! Loads scenario files (TOML) into plans, reporting all errors at once, and writes plans back as files.
 //!
-//! A file with [`Problems`] never runs. `schema` and `explain` use the plan's types and their doc comments. Loading has
-//! five stages:
-//! 1. `tree` parses the TOML and keeps the place of each value.
-//! 2. `variants` merges `[variant.set]` and `--set` into it.
-//! 3. `shape` writes out what a file may leave out or shorten.
-//! 4. `read` turns the tree into a [`Plan`](retrial_plan::Plan) with serde.
-//! 5. `check` finds values that cannot be or that Kafka would refuse.
+//! A file with [`Problems`] never runs. [`Scenario::load`] passes a file through these stages:
+//!
+//! | Module | Stage |
+//! |---|---|
+//! | `tree` | parses the TOML, keeping the span of every key and value |
+//! | `renamed` | replaces deprecated spellings and collects a [`Warning`] for each |
+//! | `variants` | merges `[variant.set]` and `--set` into the tree |
+//! | `shape` | expands shorthand and fills in defaults |
+//! | `read` | deserialises the tree into a [`Plan`](retrial_plan::Plan) |
+//! | `check` | validates ranges, references and Kafka configurations |
+//!
+//! The other modules:
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `load`, `stages` | drive the stages above |
+//! | `form` | the keys that are not part of the plan: metadata and variants |
+//! | `problem` | errors with their spans, rendered like those of rustc |
+//! | `print` | writes a plan as TOML |
+//! | `schema` | the JSON Schema, derived from the plan's types and doc comments |
+//! | `explain`, `words` | the entries of `retrial explain` and of the generated reference |
+//! | `changes` | lists and compares settings for `retrial play` |
 
 mod changes;
 mod check;

@@ -1,4 +1,4 @@
-//! Turns a file's text and the `--set` arguments into a scenario.
+//! Loads a scenario from a file's text and the `--set` overrides.
 
 use std::{ops::RangeInclusive, path::Path, sync::Arc};
 
@@ -11,7 +11,7 @@ use super::stages::plan;
 use super::tree::{self, Entry, Table, Value};
 use super::variants::{self, Variant};
 
-/// The content of one file: a plan, its description and its variants.
+/// The contents of one file: a plan, its metadata and its variants.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct Scenario {
@@ -21,9 +21,9 @@ pub struct Scenario {
     pub summary: Option<String>,
     /// The sentence to remember, printed after the run.
     pub takeaway: Option<String>,
-    /// Terms that the scenario explains.
+    /// The terms that the scenario teaches.
     pub teaches: Vec<String>,
-    /// Common beliefs that the scenario disproves.
+    /// The common misconceptions that the scenario disproves.
     pub refutes: Vec<String>,
     pub predict: Option<Prediction>,
     pub game: Option<Game>,
@@ -36,14 +36,14 @@ pub struct Scenario {
 }
 
 impl Scenario {
-    /// The largest size of a scenario file.
+    /// The maximum size of a scenario file, in bytes.
     pub const MAX_BYTES: usize = 1 << 20;
 
-    /// Reads the scenario `name` from `text`, whose origin messages show as `file`. `overrides` are `--set` arguments:
-    /// a dotted key, and a TOML value or plain text, such as `producers.shop.config.acks=all`.
+    /// Loads the scenario `name` from `text`. Messages refer to the text as `file`. Each of the `overrides` is a
+    /// `--set` argument: a dotted key and a TOML value or bare string, such as `producers.shop.config.acks=all`.
     ///
     /// # Errors
-    /// Returns every mistake in the text and in the arguments, with its place.
+    /// Returns every error in the text and in the overrides, with its location.
     pub fn load(
         name: &str,
         file: &str,
@@ -59,7 +59,7 @@ impl Scenario {
         load(name, &mut sources).map_err(|found| Problems::new(sources, found))
     }
 
-    /// Reads a scenario from a file's bytes, which must be UTF-8.
+    /// Loads a scenario from a file's bytes, which must be UTF-8.
     ///
     /// # Errors
     /// Returns the same errors as [`Scenario::load`].
@@ -74,14 +74,14 @@ impl Scenario {
             Err(error) => {
                 let text = String::from_utf8_lossy(&bytes[..bytes.len().min(Scenario::MAX_BYTES)])
                     .into_owned();
-                // The lossy text equals the file up to its first wrong byte.
+                // The lossy text is identical to the file up to the first invalid byte.
                 let valid = error.valid_up_to().min(text.len());
                 let start = (0..=valid).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
                 let place = Place { source: 0, start, end: start };
                 let mut found = Findings::default();
                 found
-                    .add(place, "the file is not UTF-8 from here on")
-                    .help("save it as UTF-8; a byte-order mark and either line end are fine");
+                    .add(place, "the file is not UTF-8: invalid byte here")
+                    .help("save it as UTF-8; a byte-order mark and CRLF line endings are accepted");
                 Err(Problems::new(vec![Source { shown: file.to_owned(), text }], found))
             }
         }
@@ -136,17 +136,17 @@ fn load(name: &str, sources: &mut [Source]) -> Result<Scenario, Findings> {
     })
 }
 
-/// Returns the folder of a file, where its programs are.
+/// Returns the directory of a scenario file, which contains its programs.
 fn folder(file: &str) -> String {
     let folder = Path::new(file).parent().filter(|folder| !folder.as_os_str().is_empty());
     folder.unwrap_or(Path::new(".")).to_string_lossy().into_owned()
 }
 
-/// Checks the format's version. Loading stops at another version, because its keys may have other meanings.
+/// Checks the format version. Loading stops on a mismatch, because keys may mean something else in another version.
 fn has_known_version(root: &Table, start: Place, found: &mut Findings) -> bool {
     let Some(Entry { node, .. }) = root.get("scenario") else {
-        let message = "this is not a scenario: it does not begin with `scenario = 1`";
-        found.add(start, message).help("write `scenario = 1` in the first line");
+        let message = "this is not a scenario: `scenario = 1` is missing";
+        found.add(start, message).help("add `scenario = 1` as the first line");
         return false;
     };
     match &node.value {
@@ -161,7 +161,7 @@ fn has_known_version(root: &Table, start: Place, found: &mut Findings) -> bool {
     false
 }
 
-/// Parses the `--set` arguments. A value that is not valid TOML becomes text.
+/// Parses the `--set` arguments, which are the sources after the first.
 fn overrides(sources: &mut [Source], found: &mut Findings) -> Vec<Table> {
     let mut trees = Vec::new();
     for (index, source) in sources.iter_mut().enumerate().skip(1) {

@@ -1,4 +1,4 @@
-//! Writes a plan as a scenario file, so that campaigns can keep their finds. Loading the file gives the same plan.
+//! Writes a plan as a scenario file, so that a hunt can save what it finds. Loading the file yields the same plan.
 
 use retrial_plan::Plan;
 use toml::{Table, Value};
@@ -7,12 +7,12 @@ use super::check::programs::{OF_APP, OF_GROUPS, OF_PRODUCERS};
 use super::shape::{fold, short_name};
 use super::{form::VERSION, tree::NAMED};
 
-/// Keys whose tables have their own header. Other tables are inline.
+/// Keys whose tables get a header of their own. All other tables are written inline.
 const SECTIONS: [&str; 4] = ["app", "config", "member", "historical-bugs"];
 
 /// Returns a scenario file that loads as this plan.
 pub fn to_toml(plan: &Plan) -> String {
-    let written = Table::try_from(plan).expect("a plan has nothing that TOML has not");
+    let written = Table::try_from(plan).expect("every value in a plan is representable in TOML");
     let mut text = format!("scenario = {VERSION}\n");
     for (key, value) in written {
         match value {
@@ -46,7 +46,7 @@ pub fn to_toml(plan: &Plan) -> String {
     text
 }
 
-/// Leaves out what describes a simulated client, in the table of a real program.
+/// Removes the keys that configure a simulated client from the table of a real program.
 fn keep_what_programs_have(key: &str, table: &mut Table) {
     let keys: &[&str] = if key == "groups" { &OF_GROUPS } else { &OF_PRODUCERS };
     table.retain(|key, _| keys.contains(&key));
@@ -72,7 +72,7 @@ fn shorten(group: &str, table: &mut Table) {
     }
 }
 
-/// Writes a table under its header, and then its inner tables that have their own.
+/// Writes a table under its header, followed by the nested tables that get their own headers.
 fn section(header: &str, mut table: Table, text: &mut String) {
     let inner = SECTIONS.iter().filter_map(|key| match table.remove(*key)? {
         Value::Table(inner) if !inner.is_empty() => Some(((*key).to_owned(), inner)),
@@ -118,10 +118,10 @@ fn line(key: &str, value: &Value, text: &mut String) {
     text.push_str(&format!("{} = {}\n", bare(key), in_line(value)));
 }
 
-/// Returns `name = value` for a setting. A number, true or false has no quotes if it reads back as the same text.
+/// Formats a setting as `name = value`. Integers and booleans are unquoted if they read back as the same string.
 fn setting(name: &str, config: &Table) -> String {
     let value = &config[name];
-    // TOML reads dots as tables, so a name that continues another one needs quotes.
+    // TOML reads dots as nested tables, so a name that extends another name must be quoted.
     let continues = name.match_indices('.').any(|(dot, _)| config.contains_key(&name[..dot]));
     let name = if continues { bare(name) } else { name.to_owned() };
     let written = value.as_str().unwrap_or_default();

@@ -1,13 +1,13 @@
-//! Describes and renders the problems of a file: message, place and help.
+//! Errors in a scenario file, and how they are rendered.
 //!
-//! Loading collects every problem, so that an author can correct all of them at once.
+//! Loading collects every error, so that the author can fix them all in one pass.
 
 use std::fmt;
 
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 use serde_json::{Value, json};
 
-/// A range of bytes in a source. Source 0 is the file, and the others are `--set` arguments.
+/// A byte range in a source. Source 0 is the file, and the others are `--set` arguments.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Debug)]
 pub(super) struct Place {
     pub source: usize,
@@ -16,7 +16,7 @@ pub(super) struct Place {
 }
 
 impl Place {
-    /// Returns the range from the start of this place to the end of the other, if both are in one source.
+    /// Extends this span to the end of `other`, if both are in the same source.
     pub(super) fn to(self, other: Place) -> Place {
         if self.source == other.source {
             Place { end: self.end.max(other.end), ..self }
@@ -26,14 +26,14 @@ impl Place {
     }
 }
 
-/// One mistake in a file.
+/// One error in a file.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Problem {
     pub message: String,
     pub place: Place,
-    /// Text under the excerpt; may be empty.
+    /// The text shown under the source excerpt. May be empty.
     pub label: String,
-    /// Other places to mark, with their labels.
+    /// Secondary spans, with their labels.
     pub also: Vec<(Place, String)>,
     pub help: Option<String>,
 }
@@ -62,14 +62,14 @@ pub(super) struct Findings {
 }
 
 impl Findings {
-    /// Adds a problem, to which the caller can add a label, other places and help.
+    /// Adds a problem and returns it, so that the caller can attach a label, secondary spans and help.
     pub(super) fn add(&mut self, place: Place, message: impl Into<String>) -> &mut Problem {
         self.problems.push(Problem { place, message: message.into(), ..Problem::default() });
-        self.problems.last_mut().expect("it was added one above")
+        self.problems.last_mut().expect("a problem was just pushed")
     }
 }
 
-/// A text and its origin: the file or a command-line argument.
+/// A source text and the name under which it is shown: the file, or a command-line argument.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Source {
     pub shown: String,
@@ -86,22 +86,22 @@ impl Source {
     }
 }
 
-/// All problems of a scenario, in the order of the file. Never empty.
+/// All errors in a scenario, in source order. Never empty.
 ///
-/// `Display` writes them like rustc's errors: an excerpt for each, and their number in the last line.
+/// `Display` renders them like rustc's errors: each with a source excerpt, and the total on the last line.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Problems {
     pub(super) sources: Vec<Source>,
     pub(super) problems: Vec<Problem>,
 }
 
-/// A problem for other programs: its place, message and help.
+/// A problem in machine-readable form.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Finding {
     pub file: String,
-    /// Counted from 1.
+    /// The 1-based line number.
     pub line: usize,
-    /// Counted in characters, from 1.
+    /// The 1-based column, in characters.
     pub column: usize,
     pub message: String,
     pub help: Option<String>,
@@ -118,12 +118,12 @@ impl Problems {
         self.problems.len()
     }
 
-    /// True if nothing is wrong.
+    /// True if there are no problems.
     pub fn is_empty(&self) -> bool {
         self.problems.is_empty()
     }
 
-    /// Returns each problem as plain data, for programs.
+    /// Returns each problem in machine-readable form.
     pub fn findings(&self) -> impl Iterator<Item = Finding> + '_ {
         self.problems.iter().map(|problem| {
             let source = &self.sources[problem.place.source];
@@ -155,7 +155,7 @@ impl Problems {
         objects.collect()
     }
 
-    /// Returns the text of `Display` in the terminal's colours.
+    /// Renders the problems as `Display` does, with ANSI colours.
     pub fn coloured(&self) -> String {
         self.render(&Renderer::styled())
     }

@@ -1,6 +1,6 @@
-//! Reads a tree with serde and reports every mistake.
+//! Deserialises the syntax tree, reporting every error rather than only the first.
 //!
-//! Serde stops at the first mistake. `read` then removes the wrong value from the tree and reads the rest again.
+//! Serde stops at the first error, so `read` removes the offending value from the tree and starts again.
 
 use std::fmt;
 
@@ -15,9 +15,9 @@ use super::problem::{Findings, Place};
 use super::tree::{Entry, Node, Table, Value};
 use super::{form::ABOUT, words::did_you_mean};
 
-/// Reads a table. Returns `None` if the table lacks a required key, and reports that.
+/// Deserialises a table. If a required key is missing, reports that and returns `None`.
 ///
-/// Valid values stay in the tree, because later checks look up their places there.
+/// Valid values stay in the tree, because later checks look up their spans there.
 pub(crate) fn read<T: DeserializeOwned>(
     root: &mut Table,
     header: Place,
@@ -27,7 +27,9 @@ pub(crate) fn read<T: DeserializeOwned>(
     loop {
         let value = Value::Table(std::mem::take(root));
         let read = T::deserialize(Reader { value: &value, place: header, header });
-        let Value::Table(table) = value else { unreachable!("it was made one above") };
+        let Value::Table(table) = value else {
+            unreachable!("the value was just built from a table")
+        };
         *root = table;
         let mut mistake = match read {
             Ok(read) => return Some(read),
@@ -35,7 +37,7 @@ pub(crate) fn read<T: DeserializeOwned>(
         };
         mistake.path.reverse();
         let place = mistake.place.unwrap_or(header);
-        // A value that is missing because of an earlier mistake is not reported again.
+        // Do not report a value as missing if it was removed after an earlier error.
         let known = match &mistake.what {
             What::Lacks(key) => lost.contains(&(place, (*key).to_owned())),
             What::Nothing => lost.iter().any(|(table, _)| *table == place),
@@ -48,14 +50,14 @@ pub(crate) fn read<T: DeserializeOwned>(
     }
 }
 
-/// A part of the path to a value.
+/// One segment of the path to a value.
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Part {
     Key(String),
     Index(usize),
 }
 
-/// Removes the value at the path. Returns its table's header and its key, or `None` for the root.
+/// Removes the value at `path`. Returns its table's header and its key, or `None` if the path is empty.
 fn remove(root: &mut Table, header: Place, path: &[Part]) -> Option<(Place, String)> {
     let (first, rest) = path.split_first()?;
     let Part::Key(key) = first else { return None };
@@ -88,30 +90,30 @@ fn remove_in(node: &mut Node, header: Place, path: &[Part]) -> Option<(Place, St
 enum What {
     /// A complete message.
     Says(String),
-    /// A value of another kind, such as text for a number.
+    /// A value of the wrong type, such as a string where a number is expected.
     WrongKind { wanted: String, got: &'static str },
     /// A required key is missing.
     Lacks(&'static str),
-    /// A key that the table cannot have.
+    /// A key that the table does not accept.
     UnknownKey { key: String, known: &'static [&'static str] },
-    /// A word that is no value of its enumeration.
+    /// A string that is not a variant of the enum.
     UnknownWord { word: String, kind: String, known: &'static [&'static str] },
-    /// A value that does not fit, with the reason.
+    /// A value that is out of range, with the reason.
     OutOfRange(String),
-    /// An empty table in place of an enumeration's value.
+    /// An empty table where an enum value is expected.
     Nothing,
 }
 
-/// The reason why a value could not be read.
+/// A deserialisation error with its location.
 #[derive(Debug)]
 struct Mistake {
     what: What,
     place: Option<Place>,
-    /// From the mistake outwards, until `read` reverses it.
+    /// Innermost segment first, until `read` reverses it.
     path: Vec<Part>,
 }
 
-/// Keys of a step that do not belong to its action.
+/// The keys of a step that are independent of its action.
 const OF_STEPS: &[&str] =
     &["id", "at", "when", "of", "record", "count", "after", "wait", "do", "say"];
 
@@ -120,7 +122,7 @@ impl Mistake {
         Mistake { what, place: None, path: Vec::new() }
     }
 
-    /// Adds an outer level to the path. The innermost level sets the place.
+    /// Adds an outer segment to the path. The innermost segment determines the span.
     fn within(mut self, part: Part, place: Place) -> Self {
         self.place.get_or_insert(place);
         self.path.push(part);
@@ -134,8 +136,8 @@ impl Mistake {
         });
         match &self.what {
             What::Says(message) => found.add(place, message),
-            What::Nothing => found.add(place, "expected text in quotes, found a table"),
-            // The expectation of a type may end in an example.
+            What::Nothing => found.add(place, "expected a string, found a table"),
+            // A type's description of what it expects may end in an example, which becomes the help.
             What::WrongKind { wanted, got } => match wanted.split_once(", like ") {
                 Some((wanted, example)) => found
                     .add(place, format!("expected {wanted}, found {got}"))
@@ -148,7 +150,7 @@ impl Mistake {
             What::Lacks(key) => {
                 let table = table_name(&self.path);
                 let owner = if table.is_empty() { "a scenario" } else { &table };
-                let links = "write links = [\"b1 <-> b2\"], links = \"all\", or node = \"b1\" for all of b1's";
+                let links = "write links = [\"b1 <-> b2\"], links = \"all\", or node = \"b1\" for all links of b1";
                 let problem = found.add(place, format!("{owner} needs `{key}`"));
                 problem.help = (*key == "links").then(|| links.to_owned());
                 problem
@@ -159,8 +161,11 @@ impl Mistake {
             }
             What::UnknownKey { key, known } => {
                 let table = table_name(&self.path[..self.path.len() - 1]);
-                let owner =
-                    if table.is_empty() { "at the top".into() } else { format!("in {table}") };
+                let owner = if table.is_empty() {
+                    "at the top level".into()
+                } else {
+                    format!("in {table}")
+                };
                 let others = match table.as_str() {
                     "" => &ABOUT[..],
                     "[[step]]" => OF_STEPS,
@@ -176,7 +181,7 @@ impl Mistake {
 
 fn suggest(word: &str, known: &[&'static str]) -> String {
     let near = did_you_mean(word, known.iter().copied());
-    near.unwrap_or_else(|| format!("known here: {}", known.join(", ")))
+    near.unwrap_or_else(|| format!("expected one of: {}", known.join(", ")))
 }
 
 /// Returns a table's name for messages: `[producers.shop]`, `[[step]]`, or `start` for an inline table.
@@ -209,20 +214,19 @@ impl Error for Mistake {
 
     fn invalid_type(got: Unexpected<'_>, wanted: &dyn Expected) -> Self {
         let got = match got {
-            Unexpected::Str(_) => "text",
-            Unexpected::Signed(_) | Unexpected::Unsigned(_) => "a whole number",
+            Unexpected::Str(_) => "a string",
+            Unexpected::Signed(_) | Unexpected::Unsigned(_) => "an integer",
             Unexpected::Float(_) => "a number",
-            Unexpected::Bool(_) => "true or false",
+            Unexpected::Bool(_) => "a boolean",
             Unexpected::Seq => "a list",
             Unexpected::Map => "a table",
-            _ => "a value of another kind",
+            _ => "a value of another type",
         };
         let wanted = wanted.to_string();
         let wanted = match wanted.as_str() {
-            "a string" | "string or map" => "text in quotes",
-            "a boolean" => "true or false",
+            "string or map" => "a string",
             "a sequence" => "a list",
-            "u32" | "u64" | "i32" | "i64" | "usize" => "a whole number",
+            "u32" | "u64" | "i32" | "i64" | "usize" => "an integer",
             "f64" => "a number",
             table if table.starts_with("struct ") || table == "a map" => "a table",
             other => other,
@@ -233,17 +237,17 @@ impl Error for Mistake {
     fn invalid_value(got: Unexpected<'_>, wanted: &dyn Expected) -> Self {
         match got {
             Unexpected::Signed(number) if number < 0 => {
-                Mistake::new(What::OutOfRange(format!("{number}: it is a whole number from 0 on")))
+                Mistake::new(What::OutOfRange(format!("{number}: it must not be negative")))
             }
             Unexpected::Signed(number) => {
-                Mistake::new(What::OutOfRange(format!("{number}: that is too large")))
+                Mistake::new(What::OutOfRange(format!("{number}: it is too large")))
             }
             other => Mistake::custom(format!("expected {wanted}, found {other}")),
         }
     }
 
     fn unknown_variant(word: &str, known: &'static [&'static str]) -> Self {
-        Mistake::new(What::UnknownWord { word: word.to_owned(), kind: "word".into(), known })
+        Mistake::new(What::UnknownWord { word: word.to_owned(), kind: "value".into(), known })
     }
 
     fn unknown_field(key: &str, known: &'static [&'static str]) -> Self {
@@ -259,7 +263,7 @@ impl Error for Mistake {
     }
 }
 
-/// A value with its place, and the place that messages show for a missing key.
+/// A serde deserialiser for one value. `header` is the span at which a missing key is reported.
 #[derive(Clone, Copy)]
 struct Reader<'t> {
     value: &'t Value,
@@ -288,12 +292,12 @@ impl<'de> Deserializer<'de> for Reader<'_> {
             Value::Float(number) => visitor.visit_f64(*number),
             Value::Boolean(value) => visitor.visit_bool(*value),
             Value::Other(written) => Err(Mistake::new(What::OutOfRange(format!(
-                "{written}: no scenario has such values"
+                "{written}: dates, non-finite numbers and integers beyond 64 bits are not supported"
             )))),
             Value::List(list) => visitor.visit_seq(Elements { list, next: 0 }),
             Value::Table(table) => {
                 visitor.visit_map(self.entries(table)).map_err(|mistake| Mistake {
-                    // A missing key is shown at the table's header.
+                    // A missing key is reported at the table's header.
                     place: mistake.place.or(Some(self.header)),
                     ..mistake
                 })
@@ -331,7 +335,7 @@ impl<'de> Deserializer<'de> for Reader<'_> {
             }
             _ => {
                 let got = self.value.kind();
-                let what = What::WrongKind { wanted: "text in quotes".to_owned(), got };
+                let what = What::WrongKind { wanted: "a string".to_owned(), got };
                 return Err(Mistake { place: Some(self.place), ..Mistake::new(what) });
             }
         };
@@ -348,7 +352,7 @@ impl<'de> Deserializer<'de> for Reader<'_> {
     }
 }
 
-/// Returns an enumeration's name for messages.
+/// Returns the noun by which messages refer to an enum.
 fn kind(name: &str) -> String {
     match name {
         "EventName" => "event".to_owned(),
@@ -356,13 +360,13 @@ fn kind(name: &str) -> String {
         "ExpectedVerdict" => "verdict".to_owned(),
         "ElectionType" => "election".to_owned(),
         "ClientLibrary" => "client".to_owned(),
-        "LoopStep" => "step of a loop".to_owned(),
-        "OnError" | "OnSendError" => "reaction".to_owned(),
+        "LoopStep" => "loop step".to_owned(),
+        "OnError" | "OnSendError" => "error policy".to_owned(),
         name => name.to_lowercase(),
     }
 }
 
-/// The entries of a table, one by one.
+/// Serde's map access for a table.
 struct Entries<'t> {
     entries: std::slice::Iter<'t, Entry>,
     next: Option<&'t Entry>,
@@ -390,7 +394,7 @@ impl<'de> MapAccess<'de> for Entries<'_> {
     }
 }
 
-/// The elements of a list, one by one.
+/// Serde's sequence access for a list.
 struct Elements<'t> {
     list: &'t [Node],
     next: usize,
@@ -411,7 +415,7 @@ impl<'de> SeqAccess<'de> for Elements<'_> {
     }
 }
 
-/// A value of an enumeration: a word, or a word with a table.
+/// An enum value: a variant name, with a table if the variant has fields.
 struct Variant<'t> {
     word: &'t str,
     content: Option<Reader<'t>>,
@@ -438,7 +442,7 @@ struct Content<'t> {
 impl Content<'_> {
     fn read<T>(self, read: impl FnOnce(Reader<'_>) -> Result<T, Mistake>) -> Result<T, Mistake> {
         let Some(reader) = self.reader else {
-            return Err(Mistake::custom(format!("`{}` needs more than its name", self.word)));
+            return Err(Mistake::custom(format!("`{}` requires further keys", self.word)));
         };
         let place = reader.header;
         read(reader).map_err(|mistake| mistake.within(Part::Key(self.word.to_owned()), place))
@@ -459,7 +463,7 @@ impl<'de> VariantAccess<'de> for Content<'_> {
                         Err(unknown.within(Part::Key(key.clone()), *key_place))
                     }
                 },
-                _ => Err(Mistake::custom("expected nothing here")),
+                _ => Err(Mistake::custom("expected no value here")),
             }),
         }
     }

@@ -1,6 +1,6 @@
-//! Builds the JSON Schema of scenario files, with which editors complete and check TOML.
+//! Builds the JSON Schema of scenario files, which editors use for completion and validation.
 //!
-//! The schema comes from the plan's types and allows the shorter forms of files (`shape`).
+//! The schema is derived from the plan's types, and then adapted to the shorthand that `shape` accepts.
 
 use retrial_config::{Kind, Side, rows};
 use retrial_plan::{ClientLibrary, Plan};
@@ -9,8 +9,8 @@ use serde_json::{Map, Value, json};
 
 use super::form::{About, VariantForm};
 
-/// Defaults that the plan's types do not show, because `shape` fills them in or files leave them out: table, key, and the
-/// value as JSON.
+/// Defaults that the derived schema lacks, because `shape` fills them in or serialisation omits them: type, key and
+/// JSON value.
 const DEFAULTS: [(&str, &str, &str); 9] = [
     ("ClusterPlan", "brokers", "1"),
     ("ClusterPlan", "controllers", "1"),
@@ -23,7 +23,7 @@ const DEFAULTS: [(&str, &str, &str); 9] = [
     ("ProducerApp", "records-per-transaction", "1"),
 ];
 
-/// Returns the schema, in draft 2020-12.
+/// Returns the JSON Schema (draft 2020-12) of scenario files.
 pub fn schema() -> Value {
     let mut schema = schema_for!(Plan).to_value();
     for part in [schema_for!(About), schema_for!(VariantForm)] {
@@ -35,12 +35,12 @@ pub fn schema() -> Value {
             schema["$defs"]["variant"] = part;
         }
     }
-    schema["title"] = json!("A scenario of Retrial");
+    schema["title"] = json!("A Retrial scenario");
     schema["required"] = json!(["scenario", "title"]);
     let variants = json!({
         "type": "array",
         "items": { "$ref": "#/$defs/variant" },
-        "description": "The same scenario with something changed.",
+        "description": "Modified copies of the scenario.",
     });
     schema["properties"]["variant"] = variants;
     let definitions = &mut schema["$defs"];
@@ -60,7 +60,7 @@ pub fn schema() -> Value {
         definitions[table]["properties"][key]["default"] = default;
     }
     let members = &mut definitions["GroupPlan"]["properties"]["members"];
-    members["title"] = json!("a whole number, or a list of names");
+    members["title"] = json!("an integer, or a list of names");
     flatten_steps(definitions);
     flatten_expectations(definitions);
     schema
@@ -72,7 +72,7 @@ fn merge(into: &mut Value, from: Value) {
     }
 }
 
-/// Puts the keys of a step's trigger and action on one level, as in a file.
+/// Merges the keys of a step's trigger and action into one table, as a file writes them.
 fn flatten_steps(definitions: &mut Value) {
     let mut verbs = Vec::new();
     let mut objects = Map::new();
@@ -83,7 +83,7 @@ fn flatten_steps(definitions: &mut Value) {
                 None => (variant["const"].as_str().unwrap_or_default().to_owned(), Value::Null),
             };
         verbs.push(json!({ "const": name, "description": variant["description"] }));
-        // Several actions may have the same key. The first action's description is used.
+        // If several actions share a key, the first one's description is used.
         for (name, field) in fields.as_object().into_iter().flatten() {
             objects.entry(name.clone()).or_insert_with(|| field.clone());
         }
@@ -110,7 +110,7 @@ fn flatten_steps(definitions: &mut Value) {
     if let Some(own) = step["properties"].as_object_mut() {
         own.remove("trigger");
         own.remove("action");
-        let action = json!({ "$ref": "#/$defs/Action", "description": "What happens." });
+        let action = json!({ "$ref": "#/$defs/Action", "description": "The action of the step." });
         own.insert("do".to_owned(), action);
         // `node` also selects all links of a machine.
         own.extend(objects);
@@ -142,25 +142,25 @@ fn clients() -> Value {
     let libraries = [
         (
             ClientLibrary::Java,
-            "Kafka's own client. commit() and auto-commit cover everything that earlier polls returned; auto-commit \
+            "The Apache Kafka Java client. commit() and auto-commit cover everything that earlier polls returned; auto-commit \
              happens inside poll().",
         ),
         (
             ClientLibrary::KafkaPython,
             "kafka-python. With poll() it commits as Java does; with `for record in consumer` (loop step `next`) a \
-             commit covers the records handed out so far.",
+             commit covers the records that the iterator has yielded so far.",
         ),
         (
             ClientLibrary::Librdkafka,
             "librdkafka (confluent-kafka). poll() returns one record and stores its offset; a timer commits stored \
-             offsets, also while the record is being processed. It creates no topics, and finds new ones when it refreshes \
+             offsets, even while the record is being processed. It does not create topics, and discovers new ones when it refreshes \
              its metadata.",
         ),
         (
             ClientLibrary::Kafkajs,
             "kafkajs. It calls the handler for each record (loop step `process`) or batch (`process-batch`), and commits \
-             what the handler has done after each batch. It sends heartbeats only between records, tries failed records \
-             again, and is not idempotent by default.",
+             the finished records after each batch. It sends heartbeats only between records, retries failed \
+             records, and is not idempotent by default.",
         ),
     ];
     let choices =
@@ -168,7 +168,8 @@ fn clients() -> Value {
     json!({ "oneOf": choices })
 }
 
-/// Returns the schema of one side's settings. Names with dots are nested tables, as TOML reads `linger.ms = 5`.
+/// Returns the schema of one side's settings. Dotted names become nested tables, because that is how TOML reads
+/// `linger.ms = 5`.
 fn settings(side: Side) -> Value {
     let mut root = json!({ "type": "object", "properties": {}, "additionalProperties": false });
     for row in rows(side) {
@@ -194,7 +195,7 @@ fn settings(side: Side) -> Value {
     }
     for library in ClientLibrary::ALL {
         for own in library.own_names(side).iter().filter(|own| own.name != own.kafkas) {
-            // TOML reads `max.in.flight` as a table if Kafka has longer names that begin so.
+            // A name such as `max.in.flight` is already a table here if it is a prefix of one of Kafka's names.
             let begins = format!("{}.", own.name);
             if !rows(side).iter().any(|row| row.name.starts_with(&begins)) {
                 let meaning = format!("The name of `{}` in {}.", own.kafkas, library.name());

@@ -1,8 +1,8 @@
-//! Expands the short forms of a scenario file to the plan's full form, before serde reads it:
-//! - Steps get a `trigger` and an `action`, and expectations get their kind.
+//! Expands the shorthand of a scenario file into the plan's full form, before deserialisation:
+//! - A step is split into a `trigger` and an `action`, and an expectation is tagged with its kind.
 //! - Members get their machine names.
-//! - Missing values get their default if it depends on other values of the file.
-//! - Settings that a client's library calls by names of its own get Kafka's.
+//! - Defaults that depend on other values in the file are filled in.
+//! - A client library's own names for settings are replaced by Kafka's.
 
 use retrial_config::{BrokerConfig, Side};
 use retrial_plan::{ClientLibrary, Controllers};
@@ -11,10 +11,10 @@ use super::form::ABOUT;
 use super::problem::{Findings, Place};
 use super::tree::{Entry, Node, Table, Value};
 
-/// A limit, because the report of a larger trial is hard to read.
+/// An upper limit. Reports of larger trials are hard to read.
 const MAX_MEMBERS: usize = 64;
 
-/// Expands the tree. Returns the keys that describe the scenario.
+/// Expands the tree in place, and splits off and returns the scenario's metadata.
 pub(crate) fn expand(
     root: &mut Table,
     broker: Option<&BrokerConfig>,
@@ -26,7 +26,9 @@ pub(crate) fn expand(
     about.entries.extend(run.and_then(|run| run.take("seeds")));
     root.take("variant");
     if let Some(name) = root.take("name") {
-        found.add(name.place(), "a scenario is called by its file's name").help("write a `title`");
+        found
+            .add(name.place(), "a scenario takes its name from its file name")
+            .help("use `title` instead");
     }
     for (_, header, topic) in named(root, "topics") {
         self::topic(topic, header, broker);
@@ -35,7 +37,7 @@ pub(crate) fn expand(
     let first_topic = topics.and_then(<[Entry]>::first).map(|entry| entry.key.clone());
     for (_, header, producer) in named(root, "producers") {
         if producer.get("program").is_some() {
-            // The program knows what it sends. Its topic is only needed to find its guarantees.
+            // A real program decides what it sends. The topic is needed only to select its guarantees.
             producer.fill("records", header, Value::Integer(0));
             if let Some(topic) = &first_topic {
                 producer.fill("topic", header, Value::Text(topic.clone()));
@@ -63,7 +65,7 @@ pub(crate) fn expand(
     about
 }
 
-/// Returns the tables below a key, with their names and headers.
+/// Returns the tables under a key, with their names and header spans.
 fn named<'t>(
     root: &'t mut Table,
     key: &str,
@@ -75,19 +77,19 @@ fn named<'t>(
     })
 }
 
-/// Changes each table of a list and removes those for which `change` returns `None`.
+/// Applies `change` to each table in a list, and removes those for which it returns `None`.
 fn each(root: &mut Table, key: &str, mut change: impl FnMut(&mut Table, Place) -> Option<()>) {
     if let Some(list) = root.list_mut(key) {
         list.retain_mut(|node| match &mut node.value {
             Value::Table(table) => change(table, node.place).is_some(),
-            // `read` reports this value.
+            // `read` reports that this is not a table.
             _ => true,
         });
     }
 }
 
-/// Sets the default numbers of brokers and controllers. With fewer than three brokers, the topics of coordinators have
-/// one replica, as in Kafka's `server.properties` and `retrial serve`.
+/// Fills in the default numbers of brokers and controllers. With fewer than three brokers, the internal topics default
+/// to one replica, as in Kafka's `server.properties` and in `retrial serve`.
 pub(crate) fn cluster(root: &mut Table) {
     let has_shares = named(root, "groups").any(|(.., group)| group.get("share").is_some());
     root.fill("cluster", Place::default(), Value::Table(Table::default()));
@@ -126,7 +128,7 @@ fn topic(topic: &mut Table, header: Place, broker: Option<&BrokerConfig>) {
     topic.fill("replication-factor", header, Value::Integer(factor));
 }
 
-/// Replaces `members = 2` or a list of names by machine names: `billing/1`, `billing/2`.
+/// Replaces `members = 2`, or a list of names, with machine names: `billing/1`, `billing/2`.
 fn members(group: &str, header: Place, table: &mut Table, found: &mut Findings) {
     table.fill("members", header, Value::Integer(1));
     let Some(entry) = table.entry_mut("members") else { return };
@@ -137,7 +139,8 @@ fn members(group: &str, header: Place, table: &mut Table, found: &mut Findings) 
         _ => None,
     };
     if let Some(count) = count.filter(|count| !(1..=MAX_MEMBERS as i64).contains(count)) {
-        let message = format!("`members` cannot be {count}: a group has 1 to {MAX_MEMBERS}");
+        let message =
+            format!("`members` cannot be {count}: a group has 1 to {MAX_MEMBERS} members");
         found.add(place, message);
     }
     match &mut entry.node.value {
@@ -155,7 +158,7 @@ fn members(group: &str, header: Place, table: &mut Table, found: &mut Findings) 
             }
         }
         other => {
-            let wanted = format!("a whole number from 1 to {MAX_MEMBERS}, or a list of names");
+            let wanted = format!("an integer from 1 to {MAX_MEMBERS}, or a list of names");
             found.wrong_kind(place, &wanted, other);
             let name = Value::Text(format!("{group}/1"));
             entry.node.value = Value::List(vec![Node { value: name, place }]);
@@ -177,7 +180,7 @@ fn library(owner: &Table) -> ClientLibrary {
     ClientLibrary::ALL.into_iter().find(|library| library.name() == name).unwrap_or_default()
 }
 
-/// Replaces a library's own names and values of settings by Kafka's.
+/// Translates a library's own setting names and values to Kafka's.
 fn name_as_kafka(config: Option<&mut Table>, library: ClientLibrary, side: Side) {
     for entry in config.into_iter().flat_map(|config| &mut config.entries) {
         let own = library.own_names(side).iter().find(|own| own.name == entry.key);
@@ -192,7 +195,8 @@ fn name_as_kafka(config: Option<&mut Table>, library: ClientLibrary, side: Side)
     }
 }
 
-/// Prepares a group for its client library. kafkajs tries a record again if its handler fails.
+/// Applies the conventions of a group's client library: its setting names, and the default of kafkajs to retry a record
+/// when the handler fails.
 fn client(group: &mut Table, header: Place) {
     let library = library(group);
     name_as_kafka(group.table_mut("config"), library, Side::Consumer);
@@ -227,8 +231,7 @@ fn seek(reader: &mut Table, header: Place) {
     reader.entries.push(seek);
 }
 
-const MOMENTS: &str =
-    "a step has one moment: `at`; or `when` with of, record, count, after; or `after` with wait";
+const MOMENTS: &str = "a step has one trigger: `at`; `when`, with optional of, record, count and after; or `after`, with optional wait";
 
 /// The keys of each kind of trigger.
 const AT: &[&str] = &["at"];
@@ -248,11 +251,11 @@ fn step(step: &mut Table, header: Place, found: &mut Findings) -> Option<()> {
     strange.retain(|Entry { key, .. }| WHEN.contains(&&**key) || AFTER.contains(&&**key));
     strange.retain(|entry| !keys.contains(&entry.key.as_str()));
     if step.get(kind).is_none() {
-        found.add(header, "this step has no moment").help(MOMENTS);
+        found.add(header, "this step has no trigger").help(MOMENTS);
         is_sound = false;
     } else if let Some(first) = strange.first() {
         let keys: Vec<_> = strange.iter().map(|entry| format!("`{}`", entry.key)).collect();
-        let message = format!("this step has another moment besides {}", keys.join(", "));
+        let message = format!("this step's trigger cannot be combined with {}", keys.join(", "));
         found.add(first.place(), message).help(MOMENTS);
         is_sound = false;
     }
@@ -261,7 +264,7 @@ fn step(step: &mut Table, header: Place, found: &mut Findings) -> Option<()> {
         return None;
     };
     let Value::Text(word) = &verb.node.value else {
-        found.wrong_kind(verb.node.place, "text in quotes", &verb.node.value);
+        found.wrong_kind(verb.node.place, "a string", &verb.node.value);
         return None;
     };
     let moment = step.entries.extract_if(.., |entry| {
@@ -286,7 +289,7 @@ fn expectation(table: &mut Table, header: Place, found: &mut Findings) -> Option
             if table.get("verdict").is_none() {
                 found
                     .add(guarantee.node.place, "a guarantee needs a verdict")
-                    .label("holds here, or violated here?")
+                    .label("is it expected to hold or to be violated?")
                     .help("add `verdict = \"holds\"` or `verdict = \"violated\"`");
                 table.fill("verdict", header, Value::Text("violated".to_owned()));
             }
@@ -300,11 +303,11 @@ fn expectation(table: &mut Table, header: Place, found: &mut Findings) -> Option
         }
         (None, None) => {
             let help = "write guarantee = \"...\" with a verdict, or fact = \"...\" with `is`";
-            found.add(header, "this expectation names no guarantee and no fact").help(help);
+            found.add(header, "an expectation needs a `guarantee` or a `fact`").help(help);
             return None;
         }
     };
-    // One cause is a list of one.
+    // A single cause is shorthand for a list of one.
     if let Some(cause) = table.entry_mut("cause")
         && !matches!(cause.node.value, Value::List(_))
     {
@@ -320,11 +323,11 @@ fn entry(key: &str, place: Place, value: Value) -> Entry {
     Entry { key: key.to_owned(), key_place: place, node: Node { value, place } }
 }
 
-/// Returns a step or an expectation in the short form of files. It is the reverse of [`expand`].
+/// Converts a step or an expectation back to the shorthand of files. This is the inverse of [`expand`].
 pub(crate) fn fold(mut table: toml::Table) -> toml::Table {
     use toml::Value::{Array as List, String as Word, Table as Fields};
     let Some(action) = table.remove("action") else {
-        // The keys of an expectation show its kind.
+        // An expectation needs no tag, because its keys identify its kind.
         let Some((_, Fields(mut fields))) = table.into_iter().next() else {
             return toml::Table::new();
         };
@@ -350,7 +353,7 @@ pub(crate) fn fold(mut table: toml::Table) -> toml::Table {
             for (verb, objects) in action {
                 table.insert("do".to_owned(), Word(verb));
                 let Fields(mut objects) = objects else { continue };
-                // A file writes all links of a machine as its `node`.
+                // All links of one machine are written as `node`.
                 if let Some(Word(links)) = objects.get("links")
                     && links != "all"
                     && !links.contains("->")

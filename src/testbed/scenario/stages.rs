@@ -1,4 +1,4 @@
-//! Takes a merged tree through the last three stages of loading: `shape`, `read` and `check`.
+//! Runs the last three stages of loading on a merged tree: `shape`, `read` and `check`.
 
 use retrial_plan::Plan;
 
@@ -7,7 +7,7 @@ use super::form::{About, Prediction};
 use super::problem::{Findings, Place};
 use super::{read::read, shape, tree::Table};
 
-/// Reads a plan from a tree and reports its mistakes. The result is meaningful only if there are none.
+/// Builds a plan from a tree and reports its errors. The result is meaningful only if there were none.
 pub(super) fn plan(mut root: Table, name: &str, found: &mut Findings) -> Option<(Plan, About)> {
     let names = Names::of(&root);
     check::behaviour(&mut root, found);
@@ -20,7 +20,7 @@ pub(super) fn plan(mut root: Table, name: &str, found: &mut Findings) -> Option<
     if let Some(Prediction { options, answer, .. }) = about.as_ref()?.predict.as_ref()
         && !(1..=options.len()).contains(answer)
     {
-        let message = format!("`answer` is {answer}, and there are {} options", options.len());
+        let message = format!("`answer` is {answer}, but there are {} options", options.len());
         found.add(Place::default(), message);
     }
     Some((Plan { name: name.to_owned(), ..plan }, about?))

@@ -1,8 +1,8 @@
-//! Parses a scenario's TOML into a tree that keeps the place of every key and value.
+//! Parses a scenario's TOML into a syntax tree that keeps the span of every key and value.
 //!
-//! This tree replaces the parser's, because variants and `--set` are merged into it and each value must keep its
-//! source. Settings in `config` tables are flat: TOML reads `min.insync.replicas = 2` as nested tables, and [`parse`]
-//! joins their names.
+//! The parser's own tree is not enough, because variants and `--set` are merged in and each value must remember its
+//! source. `config` tables are flattened: TOML reads `min.insync.replicas = 2` as nested tables, and [`parse`] joins
+//! the names again.
 
 use std::ops::Range;
 
@@ -19,20 +19,20 @@ pub(super) enum Value {
     Boolean(bool),
     List(Vec<Node>),
     Table(Table),
-    /// A number or date that no scenario can use, as written.
+    /// A date, or a number that is out of range, as it was written.
     Other(String),
 }
 
 impl Value {
     pub(super) fn kind(&self) -> &'static str {
         match self {
-            Value::Text(_) => "text",
-            Value::Integer(_) => "a whole number",
+            Value::Text(_) => "a string",
+            Value::Integer(_) => "an integer",
             Value::Float(_) => "a number",
-            Value::Boolean(_) => "true or false",
+            Value::Boolean(_) => "a boolean",
             Value::List(_) => "a list",
             Value::Table(_) => "a table",
-            Value::Other(_) => "a value of another kind",
+            Value::Other(_) => "a value of another type",
         }
     }
 }
@@ -52,7 +52,7 @@ pub(super) struct Node {
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
     pub key: String,
-    /// The place of the whole key, if it is dotted.
+    /// The span of the key, including all parts of a dotted key.
     pub key_place: Place,
     pub node: Node,
 }
@@ -63,7 +63,7 @@ impl Entry {
     }
 }
 
-/// Entries in the order of the text. Only a setting can occur twice, if it is written in two ways.
+/// Entries in source order. A key can occur twice if it is written in two different ways.
 #[derive(Clone, Default, Debug)]
 pub(super) struct Table {
     pub entries: Vec<Entry>,
@@ -102,7 +102,7 @@ impl Table {
         }
     }
 
-    /// Returns the tables below a key and skips other values.
+    /// Returns the tables under a key, skipping other values.
     pub(super) fn tables(&self, key: &str) -> impl Iterator<Item = (&Entry, &Table)> {
         let entries = self.table(key).map(|table| table.entries.as_slice()).unwrap_or_default();
         entries.iter().filter_map(|entry| match &entry.node.value {
@@ -134,7 +134,8 @@ impl Table {
         Some(self.entries.remove(index))
     }
 
-    /// Sets a missing key. Its place is the table's header, which distinguishes it from the file's own keys.
+    /// Inserts a default if the key is missing. It gets the span of the table's header, which distinguishes it from
+    /// keys in the file.
     pub(super) fn fill(&mut self, key: &str, header: Place, value: Value) {
         if self.get(key).is_none() {
             let node = Node { value, place: header };
@@ -154,7 +155,7 @@ impl Table {
                 continue;
             };
             match (&mut own.node.value, &entry.node.value) {
-                // An effect has one key, which says its kind.
+                // An effect is replaced rather than merged, because its only key determines its kind.
                 (Value::Table(own), Value::Table(over)) if !own.is_effect(&entry.key) => {
                     own.lay(over)
                 }
@@ -251,12 +252,12 @@ impl Builder<'_> {
         Node { value, place }
     }
 
-    /// Returns the place of a whole dotted key, because the parser gives only its last part.
+    /// Returns the span of a whole dotted key. The parser provides only that of its last part.
     fn whole_key(&self, span: Range<usize>) -> Place {
         let before = &self.text[..span.start];
         let start = before.rfind(['\n', '[', '{', ',']).map_or(0, |index| index + 1);
         let key = &self.text[start..span.start];
-        // If another value precedes the key in its line, the key's start is unknown.
+        // If another value precedes the key on its line, the start of the key is unknown.
         if key.contains('=') {
             return self.place(span);
         }
@@ -265,10 +266,10 @@ impl Builder<'_> {
     }
 }
 
-/// Keys whose entries have names that the file gives.
+/// The top-level tables whose keys are names chosen by the author.
 pub(crate) const NAMED: [&str; 5] = ["topics", "producers", "groups", "readers", "services"];
 
-/// Joins the nested tables of dotted keys in each `config` table.
+/// Flattens the dotted keys in every `config` table.
 fn join_settings(root: &mut Table) {
     if let Some(cluster) = root.table_mut("cluster") {
         join(cluster);
@@ -278,7 +279,7 @@ fn join_settings(root: &mut Table) {
     }
 }
 
-/// Joins settings in the named tables below a key, and in those of single members and of their producers.
+/// Flattens the settings of the named tables under `key`, including those of their members and producers.
 fn join_named(owner: &mut Table, key: &str) {
     let Some(named) = owner.table_mut(key) else { return };
     for entry in &mut named.entries {

@@ -1,4 +1,4 @@
-//! Merges variants and `--set` into the file's tree, which is then read like any file.
+//! Merges variants and `--set` overrides into the file's tree, which is then loaded like any other.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use super::problem::{Findings, Place};
 use super::tree::{Entry, NAMED, Node, Table, Value};
 use super::{form::VariantForm, read::read, stages, words::did_you_mean};
 
-/// Keys that variants and `--set` can change. The others apply to the whole scenario.
+/// The top-level keys that variants and `--set` can change. The others apply to the scenario as a whole.
 const SECTIONS: [&str; 10] = [
     "run",
     "network",
@@ -23,7 +23,7 @@ const SECTIONS: [&str; 10] = [
     "ignored",
 ];
 
-/// A plan that differs from the scenario's in some values.
+/// A modified copy of the scenario's plan.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Variant {
     pub id: String,
@@ -31,7 +31,7 @@ pub struct Variant {
     pub plan: Arc<Plan>,
 }
 
-/// Merges trees into the root and reports the parts that do not fit.
+/// Merges overrides into the root, and reports those that do not apply to it.
 pub(super) fn lay_checked(root: &mut Table, overs: &[Table], found: &mut Findings) {
     for over in overs {
         let fitting = fitting(root, over, found);
@@ -39,7 +39,7 @@ pub(super) fn lay_checked(root: &mut Table, overs: &[Table], found: &mut Finding
     }
 }
 
-/// Returns the part of a tree that fits the root, and reports the rest.
+/// Returns the part of an override that applies to the root, and reports the rest.
 fn fitting(root: &Table, over: &Table, found: &mut Findings) -> Table {
     let mut fitting = over.clone();
     fitting.entries.retain_mut(|entry| {
@@ -47,7 +47,7 @@ fn fitting(root: &Table, over: &Table, found: &mut Findings) -> Table {
         if !SECTIONS.contains(&key) {
             let message = format!("`{key}` cannot be changed");
             let help = did_you_mean(key, SECTIONS)
-                .unwrap_or_else(|| format!("what can be: {}", SECTIONS.join(", ")));
+                .unwrap_or_else(|| format!("expected one of: {}", SECTIONS.join(", ")));
             found.add(entry.key_place, message).help(help);
             return false;
         }
@@ -58,8 +58,11 @@ fn fitting(root: &Table, over: &Table, found: &mut Findings) -> Table {
                 && let Some(seeds) = table.get("seeds")
             {
                 found
-                    .add(seeds.place(), "`run.seeds` is the whole scenario's")
-                    .help("use --seeds to sweep others");
+                    .add(
+                        seeds.place(),
+                        "`run.seeds` applies to the whole scenario and cannot be overridden",
+                    )
+                    .help("use --seeds to run other seeds");
             }
         }
         true
@@ -78,27 +81,27 @@ fn exists(root: &Table, section: &str, named: &Entry, found: &mut Findings) -> b
     let near = did_you_mean(&named.key, known.iter().copied());
     let help = near.unwrap_or_else(|| match known.is_empty() {
         true => format!("the scenario has no {section}"),
-        false => format!("there are: {}", known.join(", ")),
+        false => format!("defined in this file: {}", known.join(", ")),
     });
     found.add(named.key_place, message).help(help);
     false
 }
 
-/// Returns the part of a tree that has only names unknown to the root, and reports the rest.
+/// Returns the part of `new` that defines names the root lacks, and reports the rest.
 fn unknown_names(root: &Table, new: &Table, found: &mut Findings) -> Table {
     let mut unknown = new.clone();
     unknown.entries.retain_mut(|section| {
         let key = section.key.as_str();
         let Value::Table(named) = &mut section.node.value else { return true };
         if !NAMED.contains(&key) {
-            let help = format!("what can be: {}", NAMED.join(", "));
+            let help = format!("expected one of: {}", NAMED.join(", "));
             found.add(section.key_place, format!("`{key}` cannot be added")).help(help);
             return false;
         }
         named.entries.retain(|one| {
             let is_new = root.table(key).is_none_or(|known| known.get(&one.key).is_none());
             if !is_new {
-                let message = format!("there is a [{key}.{}] already", one.key);
+                let message = format!("[{key}.{}] already exists", one.key);
                 let help = format!("change it in [variant.set.{key}.{}]", one.key);
                 found.add(one.key_place, message).help(help);
             }
@@ -109,7 +112,7 @@ fn unknown_names(root: &Table, new: &Table, found: &mut Findings) -> Table {
     unknown
 }
 
-/// Reads every variant. Problems of the base are not repeated.
+/// Loads every variant. Problems already reported for the base are not repeated.
 pub(super) fn all(root: &Table, sets: &[Table], name: &str, found: &mut Findings) -> Vec<Variant> {
     let mut ids: SortedMap<String, Place> = SortedMap::new();
     let mut variants = Vec::new();
@@ -143,7 +146,7 @@ fn one(
     let place = table.get("id").map_or(header, |id| id.node.place);
     if matches!(id, "base" | "all" | "") {
         let message = format!("`{id}` cannot be a variant's id");
-        found.add(place, message).help("base and all have a meaning of their own");
+        found.add(place, message).help("`base` and `all` are reserved");
     }
     if let Some(first) = ids.insert(id.to_owned(), place) {
         found.add(place, format!("two variants have the id `{id}`")).also(first, "first here");
@@ -155,15 +158,15 @@ fn one(
         Some(Node { value: Value::Table(set), .. }) => {
             lay_checked(&mut tree, std::slice::from_ref(set), found);
         }
-        Some(other) => found.wrong_kind(other.place, "tables of what changes", &other.value),
+        Some(other) => found.wrong_kind(other.place, "a table of changes", &other.value),
         None => {}
     }
     match table.get("add").map(|entry| &entry.node) {
         Some(Node { value: Value::Table(new), .. }) => tree.lay(&unknown_names(&tree, new, found)),
-        Some(other) => found.wrong_kind(other.place, "tables of what is new", &other.value),
+        Some(other) => found.wrong_kind(other.place, "a table of additions", &other.value),
         None => {}
     }
-    // `--set` takes precedence over the variant. Its mistakes were already reported for the base.
+    // `--set` takes precedence over the variant. Its errors were already reported for the base.
     lay_checked(&mut tree, sets, &mut Findings::default());
     leave_out(&mut tree, table.list("without"), found);
     let says = table.table("step-say").map(|says| says.entries.as_slice()).unwrap_or_default();
@@ -183,8 +186,8 @@ fn one(
     Some(Variant { id: form.id, say: form.say, plan: Arc::new(plan?.0) })
 }
 
-/// Removes the `say` of the base's steps and expectations, because the variant may make it false. A step gets the
-/// variant's text from `[variant.step-say]`, if there is one.
+/// Removes the `say` texts of the base's steps and expectations, because they may be false for the variant, and applies
+/// those of `[variant.step-say]`.
 fn reword(tree: &mut Table, says: &[Entry], found: &mut Findings) {
     for key in ["step", "expect"] {
         for node in tree.list_mut(key).into_iter().flatten() {
@@ -199,9 +202,10 @@ fn reword(tree: &mut Table, says: &[Entry], found: &mut Findings) {
         let Some(Node { value: Value::Table(step), .. }) =
             steps.iter_mut().find(|step| id_of(step) == Some(&say.key))
         else {
-            let message = format!("there is no step `{}` to say something about", say.key);
+            let message = format!("the scenario has no step `{}`", say.key);
             let near = did_you_mean(&say.key, steps.iter().filter_map(id_of));
-            let other = "name a step of the base by its id; a step of the variant has a `say`";
+            let other =
+                "use the id of a step in the base scenario; the variant's own steps use `say`";
             found.add(say.key_place, message).help(near.unwrap_or(other.to_owned()));
             continue;
         };
@@ -214,17 +218,17 @@ fn id_of(step: &Node) -> Option<&str> {
     table.text("id")
 }
 
-/// Removes the base's keys with these names.
+/// Removes these dotted keys from the base.
 fn unset(tree: &mut Table, names: &[Node], found: &mut Findings) {
     for node in names {
         let Value::Text(name) = &node.value else { continue };
         if !remove(tree, name) {
-            found.add(node.place, format!("there is no `{name}` to leave out"));
+            found.add(node.place, format!("there is no `{name}` to unset"));
         }
     }
 }
 
-/// Removes a dotted key. The name of a setting or topic may have dots itself.
+/// Removes a dotted key. The name of a setting or topic may itself contain dots.
 fn remove(table: &mut Table, name: &str) -> bool {
     table.take(name).is_some()
         || table.entries.iter_mut().any(|entry| {
@@ -244,7 +248,7 @@ fn leave_out(tree: &mut Table, without: &[Node], found: &mut Findings) {
         let before = steps.len();
         steps.retain(|step| id_of(step) != Some(id.as_str()));
         if steps.len() == before {
-            found.add(node.place, format!("there is no step `{id}` to go without"));
+            found.add(node.place, format!("there is no step `{id}` to remove"));
         }
     }
 }
@@ -261,7 +265,7 @@ fn append(tree: &mut Table, key: &str, added: Option<&Entry>) {
     }
 }
 
-/// Replaces the base's expectations by the variant's, if it has any.
+/// Replaces the base's value of `key` with the variant's, if the variant has one.
 fn replace(tree: &mut Table, key: &str, added: Option<&Entry>) {
     let Some(added) = added else { return };
     tree.entries.retain(|entry| entry.key != key);

@@ -1,11 +1,11 @@
-//! Checks a plan that shall run on Apache Kafka itself.
+//! Additional checks for a plan that runs on Apache Kafka.
 
 use retrial_plan::{Part, Plan};
 
 use super::{settings::Given, spot::Spot};
 use crate::problem::Findings;
 
-/// Reports all that such brokers cannot do or do not show. `given` has their settings.
+/// Reports everything that Apache Kafka cannot do or does not expose. `given` holds the broker settings.
 pub(super) fn obstacles(plan: &Plan, given: &Given, top: Spot<'_>, found: &mut Findings) {
     for obstacle in plan.obstacles() {
         let place = match &obstacle.part {

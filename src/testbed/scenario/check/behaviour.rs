@@ -1,18 +1,18 @@
-//! Checks the `[historical-bugs]` table, which selects behaviours of other Kafka releases by name.
+//! Checks the `[historical-bugs]` table.
 
 use retrial_behaviour::{Behaviour, Switch, find, switches};
 
 use crate::tree::{Node, Table, Value};
 use crate::{problem::Findings, words::did_you_mean};
 
-/// Checks each behaviour and removes wrong ones.
+/// Reports unknown keys and values, and removes them so that deserialisation does not report them again.
 pub(crate) fn behaviour(root: &mut Table, found: &mut Findings) {
     let Some(table) = root.table_mut("historical-bugs") else { return };
     table.entries.retain(|entry| match find(&entry.key) {
         Some(switch) => is_sound(switch, &entry.node, found),
         None => {
             let help = suggest(&entry.key, switches().iter().map(|switch| switch.key));
-            let message = format!("no behaviour is called `{}`", entry.key);
+            let message = format!("unknown historical bug `{}`", entry.key);
             found.add(entry.key_place, message).help(help);
             false
         }
@@ -28,11 +28,11 @@ fn is_sound(switch: &Switch, node: &Node, found: &mut Findings) -> bool {
             found.add(node.place, error.to_string()).label(label).help(suggest(value, names));
         }
         Value::Boolean(value) => {
-            // Authors may expect that a behaviour is true or false.
-            let message = format!("`{}` is a name in quotes, not {value}", switch.key);
+            // A natural mistake is to treat the key as a boolean.
+            let message = format!("`{}` must be a string, not {value}", switch.key);
             found.add(node.place, message).help(known(names));
         }
-        other => found.wrong_kind(node.place, "text in quotes", other),
+        other => found.wrong_kind(node.place, "a string", other),
     }
     false
 }
@@ -42,5 +42,5 @@ fn suggest<'n>(wrong: &str, names: impl Iterator<Item = &'n str> + Clone) -> Str
 }
 
 fn known<'n>(names: impl Iterator<Item = &'n str>) -> String {
-    format!("known: {}", names.collect::<Vec<_>>().join(", "))
+    format!("expected one of: {}", names.collect::<Vec<_>>().join(", "))
 }

@@ -14,19 +14,20 @@ use super::{
 use crate::problem::{Findings, Place};
 use crate::shape::short_name;
 
-/// Limits, because the reports of larger trials are hard to read.
+/// Upper limits. Reports of larger trials are hard to read.
 const MAX_RECORDS: i64 = 1_000_000;
 const MAX_WORKERS: i64 = 64;
 const MAX_ATTEMPTS: i64 = 1_000;
 
-/// A coordinator of KIP-848 assigns them like any others, and they have no records of the trial.
+/// A KIP-848 coordinator would assign these like any other matching topic, but they contain none of the trial's
+/// records.
 const INTERNAL_TOPICS: [&str; 3] =
     ["__consumer_offsets", "__share_group_state", "__transaction_state"];
 
-/// The reason why a file cannot set `client.id`.
-pub(super) const CLIENT_ID: &str = "a client is called by its machine's name";
+/// Why a file cannot set `client.id`.
+pub(super) const CLIENT_ID: &str = "it is always the name of the client's machine";
 
-/// The data against which clients are checked.
+/// The context for checking clients.
 pub(super) struct Clients<'n> {
     pub references: References<'n>,
     pub ignored: &'n [String],
@@ -52,12 +53,12 @@ impl Clients<'_> {
         }
     }
 
-    /// Checks that an actor's name is legal and unique, because references use it. If two actors share a name, the
-    /// later kind is reported: producers, then groups, then readers.
+    /// Checks that a client's name is legal and unique, because references depend on it. A clash is reported at the
+    /// later kind, in the order producers, groups, readers.
     fn name(&self, name: &str, kind: Subject, place: Place, found: &mut Findings) {
         if !legal(name) {
-            let message = format!("`{name}` cannot be an actor's name");
-            found.add(place, message).help("letters, digits, `.`, `_` and `-`");
+            let message = format!("`{name}` is not a valid client name");
+            found.add(place, message).help("use letters, digits, `.`, `_` and `-`");
         }
         let names = self.references.names;
         let taken = names.brokers().any(|broker| broker == name)
@@ -66,8 +67,8 @@ impl Clients<'_> {
             || (kind != Subject::Producer && names.producers.contains_key(name))
             || (kind == Subject::Reader && names.groups.contains_key(name));
         if taken {
-            let message = format!("`{name}` is the name of something else as well");
-            found.add(place, message).help("a name stands for one machine, actor or topic");
+            let message = format!("the name `{name}` is already in use");
+            found.add(place, message).help("machines, clients and topics need distinct names");
         }
     }
 
@@ -107,10 +108,8 @@ impl Clients<'_> {
         match &plan.pattern {
             Some(pattern) => self.pattern(pattern, plan, at.value("pattern"), found),
             None if plan.topics.is_empty() => {
-                let message = format!("[groups.{name}] reads no topic");
-                found
-                    .add(at.value("topics"), message)
-                    .help("name some in `topics`, or give a `pattern`");
+                let message = format!("[groups.{name}] does not subscribe to any topic");
+                found.add(at.value("topics"), message).help("add `topics` or a `pattern`");
             }
             None => {}
         }
@@ -121,11 +120,11 @@ impl Clients<'_> {
             let short = short_name(name, member);
             let place = at.item("members", index);
             if !legal(short) {
-                let message = format!("`{short}` cannot be a member's name");
-                found.add(place, message).help("letters, digits, `.`, `_` and `-`");
+                let message = format!("`{short}` is not a valid member name");
+                found.add(place, message).help("use letters, digits, `.`, `_` and `-`");
             }
             if let Some(first) = plan.members[..index].iter().position(|other| other == member) {
-                let message = format!("two members are called `{short}`");
+                let message = format!("duplicate member `{short}`");
                 let first = at.item("members", first);
                 found.add(place, message).also(first, "first here");
             }
@@ -147,7 +146,7 @@ impl Clients<'_> {
                 let short = short_name(name, member);
                 found
                     .add(at.header, format!("{name} has no member `{short}`"))
-                    .help(format!("what can be: {}", keys.join(", ")));
+                    .help(format!("expected one of: {}", keys.join(", ")));
             }
             let own = self.member_settings(name, plan.client, at.inner("config"), found);
             self.check_member(&given.overridden_by(own), found);
@@ -157,21 +156,24 @@ impl Clients<'_> {
         }
     }
 
-    /// Checks the regular expression of a group.
+    /// Checks a group's subscription pattern.
     fn pattern(&self, text: &str, plan: &GroupPlan, place: Place, found: &mut Findings) {
         let mut topics = self.references.names.topics.keys();
         let (message, help) = match Pattern::new(text) {
             _ if !plan.topics.is_empty() => {
-                ("a group has `topics` or a `pattern`", "remove one of them")
+                ("a group cannot have both `topics` and a `pattern`", "remove one of them")
             }
-            _ if plan.share.is_some() => ("a share group has no `pattern`", "name its `topics`"),
-            None => ("this is no valid regular expression", "write it as for RE2: \"orders-.*\""),
-            Some(pattern) if INTERNAL_TOPICS.iter().any(|topic| pattern.matches(topic)) => {
-                ("the pattern also matches topics of Kafka's own", "begin it with a part of a name")
+            _ if plan.share.is_some() => {
+                ("a share group cannot subscribe to a `pattern`", "list its `topics`")
             }
+            None => ("invalid regular expression", "use RE2 syntax: \"orders-.*\""),
+            Some(pattern) if INTERNAL_TOPICS.iter().any(|topic| pattern.matches(topic)) => (
+                "the pattern also matches Kafka's internal topics",
+                "start it with a literal prefix",
+            ),
             Some(pattern) if !topics.any(|topic| pattern.matches(topic)) => (
-                "the pattern matches no topic of the file",
-                "it must match a whole name: \"orders-.*\"",
+                "the pattern does not match any topic in this file",
+                "it must match the full name: \"orders-.*\"",
             ),
             Some(_) => return,
         };
@@ -192,7 +194,7 @@ impl Clients<'_> {
             }
         }
         given.reserve("client.id", group, CLIENT_ID, found);
-        given.reserve("group.id", group, "it is the name of the group's table", found);
+        given.reserve("group.id", group, "it is always the name of the group's table", found);
         given
     }
 
@@ -211,11 +213,11 @@ impl Clients<'_> {
             let message = format!("`{partition}` is not assigned to this reader");
             let assigned: Vec<_> = plan.assign.iter().map(ToString::to_string).collect();
             let place = at.inner("seek").value(&partition.to_string());
-            found.add(place, message).help(format!("assigned are: {}", assigned.join(", ")));
+            found.add(place, message).help(format!("its partitions are: {}", assigned.join(", ")));
         }
         if plan.client == ClientLibrary::Kafkajs {
-            let message = "kafkajs has no assign(): each consumer is a member of a group";
-            found.add(at.value("client"), message).help("make it a group, or name another client");
+            let message = "kafkajs has no assign(): every consumer joins a group";
+            found.add(at.value("client"), message).help("make it a group, or use another client");
         }
         self.start(name, &plan.start, at, found);
         self.app(&plan.app, plan.client, at.inner("app"), found);
@@ -226,10 +228,10 @@ impl Clients<'_> {
             settings::of_client(config, Side::Consumer, plan.client, self.ignored, found);
         given.reserve("client.id", name, CLIENT_ID, found);
         let group = plan.group_id.as_deref().unwrap_or_default();
-        given.reserve("group.id", group, "write `group-id` in the reader's table", found);
+        given.reserve("group.id", group, "use `group-id` in the reader's table", found);
         if plan.client == ClientLibrary::Librdkafka && plan.group_id.is_none() {
-            let message = "librdkafka creates no consumer without a group";
-            found.add(at.header, message).help("add `group-id`, for which nobody needs to commit");
+            let message = "librdkafka requires a group.id for every consumer";
+            found.add(at.header, message).help("add `group-id`; the reader need not commit");
             return;
         }
         given.view(ConsumerConfig::from_settings, found);
@@ -260,8 +262,8 @@ impl Clients<'_> {
     fn app(&self, app: &App, client: ClientLibrary, at: Spot<'_>, found: &mut Findings) {
         let place = at.value("loop");
         if !matches!(app.steps.first(), Some(LoopStep::Poll | LoopStep::Next)) {
-            let message = "a loop begins with \"poll\" or \"next\"";
-            found.add(place, message).help("there is nothing to handle before it");
+            let message = "a loop must start with \"poll\" or \"next\"";
+            found.add(place, message).help("there are no records to process before that");
         }
         for step in &app.steps {
             if let Some((message, help)) = unknown_to(client, *step) {
@@ -270,8 +272,8 @@ impl Clients<'_> {
         }
         within("workers", app.workers, 1..=MAX_WORKERS, at, found);
         if app.workers > 1 && !app.steps.contains(&LoopStep::HandOff) {
-            let message = "`workers` has no effect: the loop hands nothing off";
-            let help = "put \"hand-off\" into the loop, or remove it";
+            let message = "`workers` has no effect: the loop has no \"hand-off\" step";
+            let help = "add \"hand-off\" to the loop, or remove `workers`";
             found.add(at.entry("workers"), message).help(help);
         }
         if app.attempts.is_some() {
@@ -284,16 +286,16 @@ impl Clients<'_> {
 fn attempts(app: &App, client: ClientLibrary, at: Spot<'_>, found: &mut Findings) {
     let place = at.entry("attempts");
     if client == ClientLibrary::Kafkajs {
-        let message = "kafkajs never gives a record up";
+        let message = "kafkajs never stops retrying a record";
         found.add(place, message).help("remove `attempts`, or write on-error = \"skip\"");
     } else if app.on_error != OnError::Retry {
-        let message = "`attempts` has no effect: the loop tries nothing again";
+        let message = "`attempts` has no effect: the loop does not retry";
         found.add(place, message).help("write on-error = \"retry\", or remove it");
     }
     within("attempts", app.attempts.unwrap_or(1), 1..=MAX_ATTEMPTS, at, found);
 }
 
-/// Returns why the library cannot do this step of a loop, and what to write instead.
+/// If the library does not support this loop step, returns the error message and the help.
 fn unknown_to(client: ClientLibrary, step: LoopStep) -> Option<(&'static str, &'static str)> {
     use ClientLibrary::{KafkaPython, Kafkajs, Librdkafka};
     match (step, client) {
@@ -301,36 +303,36 @@ fn unknown_to(client: ClientLibrary, step: LoopStep) -> Option<(&'static str, &'
         | (LoopStep::StoreOffsets, Librdkafka)
         | (LoopStep::ProcessBatch, Kafkajs) => None,
         (LoopStep::Next, _) => Some((
-            "only kafka-python hands out records by `next`",
+            "only kafka-python supports `next`",
             "write \"poll\", or client = \"kafka-python\"",
         )),
         (LoopStep::StoreOffsets, _) => Some((
-            "only librdkafka has `store-offsets`",
+            "only librdkafka supports `store-offsets`",
             "remove it, or write client = \"librdkafka\"",
         )),
         (LoopStep::ProcessBatch, _) => Some((
-            "only kafkajs gives its handler a whole batch",
+            "only kafkajs supports `process-batch`",
             "write \"process\", or client = \"kafkajs\"",
         )),
         (LoopStep::ProcessWhilePolling, Kafkajs) => Some((
-            "kafkajs polls only between two calls of its handler",
-            "write \"process\", or name another client",
+            "kafkajs does not poll while its handler runs",
+            "write \"process\", or use another client",
         )),
         (LoopStep::ProcessThenCommit | LoopStep::CommitAsync, Kafkajs) => Some((
-            "kafkajs has no commit() without offsets inside of its handler",
+            "kafkajs cannot commit without explicit offsets inside its handler",
             "write \"process+commit-record\", or \"process\" and \"commit\"",
         )),
         _ => None,
     }
 }
 
-/// Checks that librdkafka leaves the storing of offsets to the loop that does it.
+/// Checks that automatic offset storing is disabled if the loop calls `store_offsets()`, as librdkafka requires.
 fn stores(app: &App, given: &Given, place: Place, found: &mut Findings) {
     if app.steps.contains(&LoopStep::StoreOffsets)
         && given.settings.library() == ClientLibrary::Librdkafka
         && given.settings.boolean("enable.auto.offset.store")
     {
-        let message = "librdkafka stores the offsets itself, and refuses `store-offsets`";
+        let message = "librdkafka rejects `store-offsets` while it stores offsets automatically";
         found
             .add(place, message)
             .label("store_offsets() fails with _INVALID_ARG")
@@ -338,10 +340,10 @@ fn stores(app: &App, given: &Given, place: Place, found: &mut Findings) {
     }
 }
 
-/// Checks a producer of records without a value.
+/// Checks a producer of tombstones.
 fn tombstones(plan: &ProducerPlan, at: Spot<'_>, found: &mut Findings) {
     if plan.key.is_none() {
-        let message = "a tombstone deletes its key, and these records have none";
+        let message = "a tombstone needs a key";
         found.add(at.entry("tombstones"), message).help("add `key`, for example \"user-{i}\"");
     }
     if plan.value != TextTemplate::default() {
@@ -355,12 +357,12 @@ fn legal(name: &str) -> bool {
 
 pub(super) fn check_template(template: &TextTemplate, place: Place, found: &mut Findings) {
     if let Some(unknown) = template.unknown_placeholder() {
-        let help = "{i} is the number of the record or member, {i%4} its remainder; `key` and `value` may also have {uuid}";
-        found.add(place, format!("`{{{unknown}}}` stands for nothing")).help(help);
+        let help = "{i} is the number of the record or member, and {i%4} that number modulo 4; `key` and `value` also accept {uuid}";
+        found.add(place, format!("unknown placeholder `{{{unknown}}}`")).help(help);
     }
 }
 
-/// Checks the session timeout, because the coordinator refuses members whose timeout is outside its bounds.
+/// Checks the session timeout against the broker's bounds. Outside them, the coordinator would reject the member.
 fn session(consumer: &ConsumerConfig, broker: &BrokerConfig, given: &Given, found: &mut Findings) {
     let min = broker.group_min_session_timeout;
     let max = broker.group_max_session_timeout;
@@ -371,9 +373,9 @@ fn session(consumer: &ConsumerConfig, broker: &BrokerConfig, given: &Given, foun
     }
     let min = min.as_millis();
     let max = max.as_millis();
-    let message = format!("the broker accepts a session.timeout.ms from {min} to {max}");
+    let message = format!("the broker requires a session.timeout.ms from {min} to {max}");
     found
         .add(given.place_near("session.timeout.ms"), message)
         .label("the member could never join (InvalidSessionTimeoutException)")
-        .help("or set group.min.session.timeout.ms, group.max.session.timeout.ms of the cluster");
+        .help("change it, or change the cluster's group.min.session.timeout.ms or group.max.session.timeout.ms");
 }

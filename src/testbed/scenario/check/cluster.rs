@@ -7,7 +7,7 @@ use super::settings::{self, Given};
 use super::{names::Names, spot::Spot, whole::within};
 use crate::problem::{Findings, Place};
 
-/// Limits, because larger trials are slow and their reports unreadable. Campaigns and lessons need far less.
+/// Upper limits. Larger trials are slow and their reports unreadable, and campaigns and lessons need far less.
 pub(super) const MAX_BROKERS: i64 = 15;
 pub(super) const MAX_PARTITIONS: i64 = 256;
 
@@ -17,7 +17,7 @@ pub(super) fn network(plan: &Plan, at: Spot<'_>, found: &mut Findings) {
 
 pub(super) fn share(key: &str, value: f64, at: Spot<'_>, found: &mut Findings) {
     if !(0.0..=1.0).contains(&value) {
-        found.add(at.value(key), format!("`{key}` is a share: a number from 0 to 1"));
+        found.add(at.value(key), format!("`{key}` must be a probability from 0 to 1"));
     }
 }
 
@@ -26,18 +26,19 @@ pub(super) fn cluster(cluster: &ClusterPlan, at: Spot<'_>, found: &mut Findings)
     within("brokers", brokers, 1..=MAX_BROKERS, at, found);
     if !cluster.racks.is_empty() && cluster.racks.len() != brokers as usize {
         let message = format!("{} racks for {brokers} brokers", cluster.racks.len());
-        found.add(at.value("racks"), message).help("name one per broker");
+        found.add(at.value("racks"), message).help("list one rack per broker");
     }
     let (Controllers::Combined(count) | Controllers::Dedicated(count)) = cluster.controllers;
     let place = at.value("controllers");
     if !Controllers::COUNTS.contains(&count) {
-        let message = format!("`controllers` cannot be {count}: this build takes 1, 3 or 5");
-        let help = "with an even number no more of them may fail than with one less";
+        let message = format!("`controllers` cannot be {count}: expected 1, 3 or 5");
+        let help = "an even number tolerates no more failures than the odd number below it";
         found.add(place, message).help(help);
     } else if matches!(cluster.controllers, Controllers::Combined(_)) && count > brokers {
         let message = format!("{} cannot be {count} controllers as well", number(brokers));
-        let help =
-            format!("write controllers = {{ dedicated = {count} }} for machines of their own");
+        let help = format!(
+            "write controllers = {{ dedicated = {count} }} to run them on separate machines"
+        );
         found.add(place, message).help(help);
     }
 }
@@ -46,7 +47,7 @@ fn number(brokers: u32) -> String {
     if brokers == 1 { "1 broker".into() } else { format!("{brokers} brokers") }
 }
 
-/// Checks the replicas of `__consumer_offsets`, which Kafka creates when the first group needs it.
+/// Checks the replication factor of `__consumer_offsets`, which Kafka creates when the first group needs it.
 pub(super) fn offsets_topic(
     given: &Given,
     config: &BrokerConfig,
@@ -58,7 +59,7 @@ pub(super) fn offsets_topic(
     if i64::from(factor) > i64::from(brokers) {
         let brokers = number(brokers);
         let message = format!(
-            "`{NAME}` is {factor}: {brokers} cannot keep so many copies of __consumer_offsets"
+            "`{NAME}` is {factor}: {brokers} cannot host that many replicas of __consumer_offsets"
         );
         found
             .add(given.place_near(NAME), message)
@@ -76,11 +77,11 @@ pub(super) fn topics(
     for (name, topic) in &plan.topics {
         let at = at.inner(name);
         if !legal(name) {
-            let message = format!("`{name}` is not a legal name of a topic");
+            let message = format!("`{name}` is not a valid topic name");
             found
                 .add(at.header, message)
-                .label("Kafka refuses this with InvalidTopicException")
-                .help("letters, digits, `.`, `_` and `-`, at most 249 of them");
+                .label("Kafka rejects this with InvalidTopicException")
+                .help("use up to 249 letters, digits, `.`, `_` and `-`");
         }
         within("partitions", topic.partitions, 1..=MAX_PARTITIONS, at, found);
         match &topic.replicas {
@@ -109,14 +110,14 @@ fn factor(topic: &TopicPlan, brokers: u32, at: Spot<'_>, found: &mut Findings) {
     if factor > brokers {
         let origin = if at.says(KEY) { KEY } else { "default.replication.factor" };
         let message =
-            format!("`{origin}` is {factor}: {} cannot keep so many copies", number(brokers));
+            format!("`{origin}` is {factor}: {} cannot host that many replicas", number(brokers));
         found
             .add(at.value(KEY), message)
-            .label("Kafka refuses this with InvalidReplicationFactorException");
+            .label("Kafka rejects this with InvalidReplicationFactorException");
     }
 }
 
-/// Checks the lists of brokers, one per partition.
+/// Checks an explicit replica assignment, which has one list of brokers per partition.
 fn placement(
     topic: &TopicPlan,
     lists: &[Vec<String>],
@@ -127,8 +128,8 @@ fn placement(
     let partitions = topic.partitions;
     let listed = lists.len();
     if partitions as usize != listed {
-        let message = format!("`partitions` is {partitions} and `replicas` has {listed} lists");
-        found.add(at.header, message).help("leave `partitions` out");
+        let message = format!("`partitions` is {partitions}, but `replicas` has {listed} lists");
+        found.add(at.header, message).help("remove `partitions`");
     }
     let brokers: Vec<_> = names.first_brokers().collect();
     for (index, list) in lists.iter().enumerate() {
@@ -137,35 +138,35 @@ fn placement(
     let first = lists.first().map_or(0, Vec::len);
     if let Some(other) = lists.iter().position(|list| list.len() != first) {
         let two = lists[other].len();
-        let message =
-            format!("partition 0 has {first} replicas here and partition {other} has {two}");
+        let message = format!("partition 0 has {first} replicas, but partition {other} has {two}");
         found
             .add(at.item("replicas", other), message)
-            .label("Kafka refuses this with InvalidReplicaAssignmentException");
+            .label("Kafka rejects this with InvalidReplicaAssignmentException");
     }
     let factor = topic.replication_factor;
     if factor as usize != first {
         const KEY: &str = "replication-factor";
-        let message = format!("`{KEY}` is {factor} and `replicas` lists {first}");
-        found.add(at.value(KEY), message).help(format!("leave `{KEY}` out"));
+        let message = format!("`{KEY}` is {factor}, but `replicas` lists {first}");
+        found.add(at.value(KEY), message).help(format!("remove `{KEY}`"));
     }
 }
 
-/// Checks the replicas of one partition: brokers that exist, each named once.
+/// Checks that a partition's replicas are existing brokers without duplicates.
 pub(super) fn placed(replicas: &[String], brokers: &[String], place: Place, found: &mut Findings) {
     if replicas.is_empty() {
-        found.add(place, "a partition needs a replica").help("name a broker");
+        found.add(place, "a partition needs at least one replica").help("list a broker");
     }
     for (index, name) in replicas.iter().enumerate() {
         if !brokers.contains(name) {
             let message = format!("there is no broker `{name}`");
             found.add(place, message).help(format!("the brokers are {}", brokers.join(", ")));
         } else if replicas[..index].contains(name) {
-            let message =
-                format!("`{name}` is named twice: a broker keeps one copy of a partition");
+            let message = format!(
+                "`{name}` is listed twice: a broker hosts at most one replica of a partition"
+            );
             found
                 .add(place, message)
-                .label("Kafka refuses this with InvalidReplicaAssignmentException");
+                .label("Kafka rejects this with InvalidReplicaAssignmentException");
         }
     }
 }

@@ -6,7 +6,7 @@ use super::{references::References, spot::Spot};
 use crate::problem::{Findings, Place};
 use crate::words::{ERRORS, PROGRAM_ERRORS, did_you_mean};
 
-/// The subjects of a fact.
+/// The subjects that a fact accepts.
 enum Known {
     Of(&'static [Subject]),
     /// A group and a partition: `billing orders-0`.
@@ -55,7 +55,7 @@ impl Expectations<'_> {
                 if *verdict == ExpectedVerdict::Holds {
                     only_of_violations(at, found);
                 } else if at.says("except") {
-                    let message = "`except` belongs to a guarantee that is expected to hold";
+                    let message = "`except` applies only to a guarantee that is expected to hold";
                     found
                         .add(at.entry("except"), message)
                         .help("name the violation's `cause` instead");
@@ -78,14 +78,14 @@ impl Expectations<'_> {
                     && matches!(names.subject(of), Some(Subject::Group | Subject::Member))
                     && !names.produces(of)
                 {
-                    let message = format!("`{fact}` counts sends, and `{of}` has no producer");
+                    let message = format!("`{fact}` counts sends, but `{of}` has no producer");
                     found.add(at.value("of"), message);
                 }
                 error_name(*fact, name.as_deref(), at, found);
                 match after {
                     Some(step) => self.references.step(step, at.value("after"), found),
                     None if at.says("wait") => {
-                        let message = "`wait` counts from a step, and no step is named";
+                        let message = "`wait` requires `after`";
                         found.add(at.entry("wait"), message).help("add `after` with the step's id");
                     }
                     None => {}
@@ -106,10 +106,11 @@ impl Expectations<'_> {
     }
 }
 
-/// Reports keys that only an expected violation can have.
+/// Reports keys that are valid only when a violation is expected.
 fn only_of_violations(at: Spot<'_>, found: &mut Findings) {
     for key in ["records", "count", "cause"].into_iter().filter(|key| at.says(key)) {
-        let message = format!("`{key}` belongs to a violation, and this is expected to hold");
+        let message =
+            format!("`{key}` describes a violation, but this guarantee is expected to hold");
         found.add(at.entry(key), message);
     }
 }
@@ -121,8 +122,8 @@ fn error_name(fact: FactKind, name: Option<&str>, at: Spot<'_>, found: &mut Find
             found.add(at.header, "[[expect]] needs `name`");
         }
         (FactKind::Error | FactKind::Retries, Some("ConfigException")) => {
-            let message = "a configuration that Kafka refuses is found before anything runs";
-            found.add(place, message).label("no run can show it");
+            let message = "an invalid configuration is reported when the file is loaded";
+            found.add(place, message).label("this error never occurs in a run");
         }
         (FactKind::Error | FactKind::Retries, Some(name)) => {
             let known = ERRORS.iter().chain(PROGRAM_ERRORS).map(|error| error.name);
@@ -132,7 +133,7 @@ fn error_name(fact: FactKind, name: Option<&str>, at: Spot<'_>, found: &mut Find
             }
         }
         (_, Some(_)) => {
-            found.add(at.entry("name"), format!("`{fact}` has no `name`"));
+            found.add(at.entry("name"), format!("`{fact}` does not take a `name`"));
         }
         (_, None) => {}
     }

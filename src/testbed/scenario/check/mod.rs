@@ -1,4 +1,4 @@
-//! Checks a plan before the run for values that cannot be or that Kafka would refuse.
+//! Validates a plan before it runs: value ranges, references, and configurations that Kafka would reject.
 
 mod apache;
 mod behaviour;

@@ -1,35 +1,35 @@
-//! Collects the names in a file before the checks, so that any part can refer to any other.
+//! Collects the names that a file defines before validation starts, so that references work in any order.
 
 use retrial_plan::{Controllers, Subject};
 use retrial_types::{SortedMap, SortedSet, TopicPartition};
 
 use crate::tree::{Entry, Table, Value};
 
-/// The cluster's name in a file.
+/// The name by which a file refers to the whole cluster.
 const CLUSTER: &str = "cluster";
 
-/// The names in a file. Wrong values are skipped here, because `read` reports them.
+/// The names that a file defines. Malformed values are skipped here, because `read` reports them.
 #[derive(Default, Debug)]
 pub(crate) struct Names {
     pub brokers: i64,
     /// Brokers that steps add.
     pub added: SortedSet<String>,
-    /// Controllers on their own machines.
+    /// The number of dedicated controllers.
     pub controllers: i64,
-    /// Partitions of each topic, if given. Partitions that steps add are included.
+    /// The partition count of each topic, if specified, including partitions that steps add.
     pub topics: SortedMap<String, Option<i64>>,
-    /// Partitions of each topic at the beginning, if given.
+    /// The initial partition count of each topic, if specified.
     first_partitions: SortedMap<String, i64>,
-    /// Records of each producer, if given.
+    /// The record count of each producer, if specified.
     pub producers: SortedMap<String, Option<i64>>,
     /// Machine names of each group's members.
     pub groups: SortedMap<String, Vec<String>>,
-    /// The groups whose members have a producer or run a real program, and these members.
+    /// The groups that have a producer or run a real program, together with their members.
     with_producer: SortedSet<String>,
     pub readers: SortedSet<String>,
     pub services: SortedSet<String>,
     pub steps: SortedSet<String>,
-    /// Actors and machines that a step starts.
+    /// The clients and machines that a step starts.
     pub started: SortedSet<String>,
 }
 
@@ -93,7 +93,7 @@ impl Names {
         }
     }
 
-    /// Returns the kind of thing that has this name. A partition must exist.
+    /// Returns the kind of entity with this name, or `None` if there is none.
     pub(crate) fn subject(&self, name: &str) -> Option<Subject> {
         if self.brokers().any(|broker| broker == name) {
             Some(Subject::Broker)
@@ -123,12 +123,12 @@ impl Names {
         self.producers.contains_key(name) || self.with_producer.contains(name)
     }
 
-    /// Returns the first brokers, and then those that steps add.
+    /// Returns the initial brokers, followed by those that steps add.
     pub(crate) fn brokers(&self) -> impl Iterator<Item = String> {
         self.first_brokers().chain(self.added.iter().cloned())
     }
 
-    /// Returns the brokers that exist from the beginning.
+    /// Returns the initial brokers.
     pub(crate) fn first_brokers(&self) -> impl Iterator<Item = String> + use<> {
         (1..=self.brokers.clamp(0, 99)).map(|number| format!("b{number}"))
     }
@@ -145,7 +145,7 @@ impl Names {
         self.groups.values().flatten()
     }
 
-    /// Returns all names of these kinds for suggestions. Partitions are named like `orders-0`.
+    /// Returns all names of these kinds, for suggestions. Partitions are written like `orders-0`.
     pub(crate) fn all(&self, kinds: &[Subject]) -> Vec<String> {
         let mut all: Vec<String> = Vec::new();
         for kind in kinds {

@@ -1,19 +1,19 @@
-//! Checks real programs, and what a file says beside them.
+//! Checks clients that are real programs.
 
 use retrial_plan::{Command, EffectPlan, GroupPlan, ProducerPlan, ServiceCall, Subject, Visible};
 
 use super::{references::References, spot::Spot};
 use crate::problem::{Findings, Place};
 
-/// The keys that have a meaning for a real program. The others describe a simulated client.
+/// The keys that apply to a real program. All others configure a simulated client.
 pub(crate) const OF_PRODUCERS: [&str; 5] = ["program", "env", "topic", "start", "app"];
 pub(crate) const OF_GROUPS: [&str; 7] =
     ["program", "env", "effect", "topics", "members", "start", "app"];
 
-/// The only key of `app` for them: a supervisor can start any program again.
+/// The only `app` key that applies to a real program, because a supervisor can restart any program.
 pub(crate) const OF_APP: [&str; 1] = ["restart-after"];
 
-/// Reports what a real producer cannot have. Returns false for a simulated one.
+/// Checks a producer that is a real program. Returns false if it is simulated.
 pub(super) fn producer(plan: &ProducerPlan, at: Spot<'_>, found: &mut Findings) -> bool {
     let Some(program) = &plan.program else {
         without_effect("env", at, found);
@@ -24,7 +24,7 @@ pub(super) fn producer(plan: &ProducerPlan, at: Spot<'_>, found: &mut Findings) 
     true
 }
 
-/// Reports what a group of real programs cannot have. Returns false for a simulated one.
+/// Checks a group whose members are real programs. Returns false if they are simulated.
 pub(super) fn group(
     plan: &GroupPlan,
     references: References<'_>,
@@ -47,7 +47,7 @@ pub(super) fn group(
     }
     if !plan.effect.is_empty() && plan.effect.iter().all(|effect| effect.is_alternative) {
         found
-            .add(at.value("effect"), "all effects are alternatives, so none is required")
+            .add(at.value("effect"), "at least one effect must not be an alternative")
             .help("remove `alternative` from the effect that a record usually has");
     }
     true
@@ -55,7 +55,7 @@ pub(super) fn group(
 
 fn effect(plan: &EffectPlan, place: Place, references: References<'_>, found: &mut Findings) {
     if plan.id.as_ref().is_some_and(|id| !id.contains(char::is_alphabetic)) {
-        found.add(place, "`id` is the name of a field, like \"order_id\"");
+        found.add(place, "`id` must be the name of a field, like \"order_id\"");
     }
     if let Some(problem) = plan.visible.problem() {
         found.add(place, problem);
@@ -82,7 +82,7 @@ fn command(program: &Command, at: Spot<'_>, found: &mut Findings) {
     }
 }
 
-/// Reports a key that only a real program has.
+/// Reports a key of a simulated client that applies only to real programs.
 fn without_effect(key: &str, at: Spot<'_>, found: &mut Findings) {
     if at.table.get(key).is_some() {
         let message = format!("`{key}` has no effect: this client is simulated");
@@ -94,12 +94,12 @@ fn only(keys: &[&str], at: Spot<'_>, found: &mut Findings) {
     let app = at.inner("app");
     for (allowed, table) in [(keys, at), (&OF_APP, app)] {
         for entry in &table.table.entries {
-            // A key that the file leaves out has the place of the table's header.
+            // A key that `shape` filled in has the span of the table's header.
             let is_given = entry.key_place != table.header;
             if is_given && !allowed.contains(&entry.key.as_str()) {
                 let message =
-                    format!("`{}` has no effect: a real program does that itself", entry.key);
-                let help = format!("what can stand beside `program`: {}", allowed.join(", "));
+                    format!("`{}` has no effect: a real program controls this itself", entry.key);
+                let help = format!("allowed with `program`: {}", allowed.join(", "));
                 found.add(entry.place(), message).help(help);
             }
         }

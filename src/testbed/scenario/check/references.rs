@@ -1,4 +1,4 @@
-//! Checks references to other parts of the file: actors, machines, links, partitions, records and steps.
+//! Checks references to other parts of the file: clients, machines, links, partitions, records and steps.
 
 use retrial_plan::{Link, NodeRef, RecordAt, Subject};
 use retrial_types::TopicPartition;
@@ -7,7 +7,7 @@ use super::names::{Names, partition};
 use crate::problem::{Findings, Place};
 use crate::words::did_you_mean;
 
-/// The kinds that have their own process.
+/// The kinds of entity that run as a process of their own.
 const MACHINES: &[Subject] = &[
     Subject::Broker,
     Subject::Controller,
@@ -17,14 +17,14 @@ const MACHINES: &[Subject] = &[
     Subject::Service,
 ];
 
-/// The file's names, against which references are checked.
+/// Resolves references against the names that the file defines.
 #[derive(Clone, Copy)]
 pub(super) struct References<'n> {
     pub names: &'n Names,
 }
 
 impl References<'_> {
-    /// Reports a problem unless the name has one of these kinds.
+    /// Returns the kind of the named entity if it is one of `allowed`, and otherwise reports a problem.
     pub(super) fn check(
         &self,
         name: &str,
@@ -54,7 +54,7 @@ impl References<'_> {
         }
     }
 
-    /// Reports a name that the file does not have.
+    /// Reports an undefined name.
     fn unknown(&self, name: &str, place: Place, allowed: &[Subject], found: &mut Findings) {
         if let Some(beyond) = partition(name).filter(|_| allowed.contains(&Subject::Partition))
             && let topic = beyond.topic.as_str()
@@ -66,16 +66,17 @@ impl References<'_> {
             return;
         }
         if name.starts_with("__") {
-            let help =
-                "coordinator:billing is the broker with the commits or transactions of billing";
-            found.add(place, format!("`{name}` is in a topic of Kafka's own")).help(help);
+            let help = "use coordinator:billing for the broker that stores the offsets or transactions of billing";
+            found
+                .add(place, format!("`{name}` refers to one of Kafka's internal topics"))
+                .help(help);
             return;
         }
         let all = self.names.all(allowed);
         let near = did_you_mean(name, all.iter().map(String::as_str));
         let help = near.unwrap_or_else(|| match all.len() {
-            0 => format!("the file has nothing of that kind: expected {}", words(allowed)),
-            1..=12 => format!("there are: {}", all.join(", ")),
+            0 => format!("expected {}, but the file defines none", words(allowed)),
+            1..=12 => format!("defined in this file: {}", all.join(", ")),
             _ => format!("expected {}", words(allowed)),
         });
         found.add(place, format!("there is no `{name}`")).help(help);
@@ -107,7 +108,7 @@ impl References<'_> {
     pub(super) fn link(&self, link: &Link, place: Place, found: &mut Findings) {
         self.node(&link.from, place, found);
         self.node(&link.to, place, found);
-        // A role of several machines has links among them. A single machine has no link to itself.
+        // A role that covers several machines has links among them, but a single machine has no link to itself.
         if link.from == link.to && !link.from.may_be_many() {
             found.add(place, "a machine has no link to itself");
         }
@@ -116,11 +117,11 @@ impl References<'_> {
     pub(super) fn record(&self, record: &RecordAt, place: Place, found: &mut Findings) {
         self.partition(&record.partition, place, found);
         if record.offset.0 < 0 {
-            found.add(place, "offsets begin at 0");
+            found.add(place, "an offset cannot be negative");
         }
     }
 
-    /// Checks a list of records. Consecutive records of one partition need only one check.
+    /// Checks a list of records. Consecutive records of one partition are checked once, to avoid repeating an error.
     pub(super) fn records(&self, records: &[RecordAt], place: Place, found: &mut Findings) {
         let mut last = None;
         for record in records {
@@ -139,7 +140,7 @@ impl References<'_> {
     }
 }
 
-/// Returns the kinds as text: `a topic or a partition`.
+/// Joins the kinds into a phrase: `a topic or a partition`.
 fn words(kinds: &[Subject]) -> String {
     let words: Vec<_> = kinds.iter().map(|kind| kind.word()).collect();
     match words.split_last() {

@@ -1,4 +1,4 @@
-//! Checks settings: each one is known, modelled and in range, and together they are consistent.
+//! Checks `config` tables: each setting must be known, modelled and in range, and their combination must be valid.
 
 use retrial_config::{ConfigError, Settings, Side, Support, find, rows};
 use retrial_plan::ClientLibrary;
@@ -11,19 +11,19 @@ use crate::words::did_you_mean;
 
 const SIDES: [Side; 4] = [Side::Broker, Side::Topic, Side::Producer, Side::Consumer];
 
-/// The exception that users of Kafka see for these mistakes.
-const REFUSED: &str = "Kafka refuses this with ConfigException";
+/// Names the exception that a Kafka user would see for the same error.
+const REFUSED: &str = "Kafka rejects this with ConfigException";
 
-/// A checked `config` table.
+/// A validated `config` table.
 pub(crate) struct Given {
     pub settings: Settings,
-    /// The place of each given setting.
+    /// The span of each setting that the file contains.
     places: SortedMap<String, Place>,
     header: Place,
     sound: bool,
 }
 
-/// Reads a client's `config` table with the defaults of its library. The `ignored` settings may have no effect.
+/// Reads a client's `config` table with the defaults of its library. Settings in `ignored` may be unmodelled.
 pub(super) fn of_client(
     at: Spot<'_>,
     side: Side,
@@ -35,7 +35,7 @@ pub(super) fn of_client(
     Given { settings: given.settings.read_by(library), ..given }
 }
 
-/// Reads a `config` table of one side. The `ignored` settings may have no effect.
+/// Reads a `config` table for one side. Settings in `ignored` may be unmodelled.
 pub(super) fn given(at: Spot<'_>, side: Side, ignored: &[String], found: &mut Findings) -> Given {
     let mut given = Given {
         settings: Settings::new(side),
@@ -50,12 +50,12 @@ pub(super) fn given(at: Spot<'_>, side: Side, ignored: &[String], found: &mut Fi
 }
 
 impl Given {
-    /// Returns both sets of settings. Those of `other` take precedence.
+    /// Merges two tables. The settings of `other` take precedence.
     pub(super) fn overridden_by(&self, other: Given) -> Given {
         let mut all = other;
         for (name, value) in self.settings.given() {
             if !all.settings.is_set(name) {
-                // `take` has checked the value.
+                // `take` has already validated the value.
                 let _ = all.settings.set(name, value);
             }
         }
@@ -66,7 +66,7 @@ impl Given {
         all
     }
 
-    /// Takes a setting if it is sound, and reports it otherwise.
+    /// Stores a valid setting, or reports an invalid one and returns false.
     fn take(
         &mut self,
         entry: &Entry,
@@ -84,20 +84,20 @@ impl Given {
             return false;
         };
         if row.support != Support::Modelled && !ignored.iter().any(|ignored| ignored == name) {
-            let message = format!("`{name}` is known to Kafka and has no effect here");
+            let message = format!("`{name}` is a Kafka setting that has no effect in a trial");
             let help =
                 format!("remove it, or write `ignored = [\"{name}\"]` at the top of the file");
             found.add(entry.key_place, message).label("not modelled").help(help);
             return false;
         }
-        // `read` reports a value of a wrong kind.
+        // `read` reports values of the wrong type.
         let Some(text) = text_of(&entry.node) else { return true };
         let Err(error) = self.settings.set(name, &text) else { return true };
         found.add(entry.node.place, error.to_string()).label(REFUSED);
         false
     }
 
-    /// Sets a value that the testbed chooses. Reports the file's own value, with the reason.
+    /// Sets a value that Retrial controls. If the file sets it too, reports that with the reason `why`.
     pub(super) fn reserve(
         &mut self,
         name: &'static str,
@@ -106,9 +106,9 @@ impl Given {
         found: &mut Findings,
     ) {
         if let Some(place) = self.places.get(name) {
-            found.add(*place, format!("`{name}` is not set here: {why}")).help("remove this line");
+            found.add(*place, format!("`{name}` cannot be set: {why}")).help("remove this line");
         }
-        // The reserved settings accept any text.
+        // This cannot fail, because the reserved settings accept any string.
         let _ = self.settings.set(name, value);
     }
 
@@ -116,18 +116,19 @@ impl Given {
         self.places.get(name).copied()
     }
 
-    /// Returns the place for a problem with `name`: the setting's own, or the table's header.
+    /// Returns the span at which to report a problem with `name`: the setting if it is present, or else the table's
+    /// header.
     pub(super) fn place_near(&self, name: &str) -> Place {
         self.place_of(name).unwrap_or(self.header)
     }
 
-    /// Builds the typed configuration and reports what Kafka's constructor would refuse.
+    /// Builds the typed configuration, and reports whatever Kafka's constructor would reject.
     pub(super) fn view<V>(
         &self,
         build: impl FnOnce(&Settings) -> Result<V, Vec<ConfigError>>,
         found: &mut Findings,
     ) -> Option<V> {
-        // Settings are checked together only if each one is valid.
+        // Combinations are checked only if every individual setting is valid.
         if !self.sound {
             return None;
         }
@@ -143,7 +144,7 @@ impl Given {
     fn refused(&self, error: &ConfigError, found: &mut Findings) {
         let (names, label) = match error {
             ConfigError::Conflict { names, .. } => (names.as_slice(), REFUSED),
-            ConfigError::NotModelled { names, .. } => (names.as_slice(), "not modelled here"),
+            ConfigError::NotModelled { names, .. } => (names.as_slice(), "not modelled"),
             ConfigError::Unknown { .. } | ConfigError::Invalid { .. } => (&[][..], REFUSED),
         };
         let mut places = names.iter().filter_map(|name| self.place_of(name));
@@ -153,12 +154,12 @@ impl Given {
             problem.also(place, "and this");
         }
         if names.contains(&"enable.idempotence") {
-            problem.help("mend it, or set enable.idempotence = false");
+            problem.help("resolve the conflict, or set enable.idempotence = false");
         }
     }
 }
 
-/// Returns a value as text, as in a properties file.
+/// Converts a value to a string, as it would be written in a properties file.
 fn text_of(node: &Node) -> Option<String> {
     match &node.value {
         Value::Text(text) => Some(text.clone()),
@@ -173,11 +174,11 @@ fn text_of(node: &Node) -> Option<String> {
     }
 }
 
-/// Reports a setting that this side does not have.
+/// Reports a setting that does not exist on this side.
 fn unknown(side: Side, name: &str, place: Place, found: &mut Findings) {
-    // Kafka has dozens of these settings, and the table has none of them.
+    // Kafka has dozens of security settings, so they share one message.
     if name.starts_with("ssl.") || name.starts_with("sasl.") {
-        let message = format!("`{name}` has no effect here: nothing is secured");
+        let message = format!("`{name}` has no effect: trials do not use TLS or SASL");
         found.add(place, message).label("not modelled").help("remove it");
         return;
     }
@@ -186,7 +187,7 @@ fn unknown(side: Side, name: &str, place: Place, found: &mut Findings) {
         Some((library.name(), own.kafkas))
     });
     if let Some((library, kafkas)) = of_library {
-        let message = format!("only {library} calls a setting `{name}`");
+        let message = format!("`{name}` is specific to {library}");
         let help = format!("write `{kafkas}`, or client = \"{library}\"");
         found.add(place, message).label("unknown setting").help(help);
         return;
@@ -202,7 +203,7 @@ fn unknown(side: Side, name: &str, place: Place, found: &mut Findings) {
     };
 }
 
-/// Returns the settings that the file sets although they have no effect.
+/// Validates the top-level `ignored` list and returns its names.
 pub(super) fn ignored(top: Spot<'_>, found: &mut Findings) -> Vec<String> {
     let mut names = Vec::new();
     for node in top.table.list("ignored") {
@@ -213,7 +214,7 @@ pub(super) fn ignored(top: Spot<'_>, found: &mut Findings) -> Vec<String> {
             let problem = found.add(node.place, format!("Kafka has no setting `{name}`"));
             problem.help = did_you_mean(name, all);
         } else if of_sides.iter().all(|row| row.support == Support::Modelled) {
-            found.add(node.place, format!("`{name}` has its effect here: it cannot be ignored"));
+            found.add(node.place, format!("`{name}` is modelled, so it cannot be ignored"));
         } else {
             names.push(name.to_owned());
         }

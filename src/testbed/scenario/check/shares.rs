@@ -1,4 +1,4 @@
-//! Checks share groups, and that other consumers use nothing that only these have.
+//! Checks share groups, and that other consumers do not use share group features.
 
 use retrial_config::{BrokerConfig, Side};
 use retrial_plan::{App, ClientLibrary, EffectKind, GroupPlan, LoopStep, OnError, Plan};
@@ -10,7 +10,7 @@ use super::{
 use crate::problem::Findings;
 
 const MODE: &str = "share.acknowledgement.mode";
-/// The settings that `KafkaShareConsumer` refuses, and those that its broker decides.
+/// The settings that `KafkaShareConsumer` rejects, and those that the broker controls for a share group.
 const OF_OTHER_CONSUMERS: [&str; 10] = [
     "auto.commit.interval.ms",
     "auto.offset.reset",
@@ -27,15 +27,15 @@ const OF_OTHER_CONSUMERS: [&str; 10] = [
 const NOT_READ: [&str; 4] =
     ["check.crcs", "client.rack", "max.partition.fetch.bytes", "max.poll.interval.ms"];
 
-/// Checks the replicas of `__share_group_state`, if a group needs that topic.
+/// Checks the replication factor of `__share_group_state`, if any group needs that topic.
 pub(super) fn state_topic(plan: &Plan, given: &Given, broker: &BrokerConfig, found: &mut Findings) {
     const NAME: &str = "share.coordinator.state.topic.replication.factor";
     let factor = broker.share.topic_replication_factor;
     if i64::from(factor) > i64::from(plan.cluster.brokers) && plan.share_groups().next().is_some() {
-        let message = format!("`{NAME}` is {factor}, and the cluster has fewer brokers");
+        let message = format!("`{NAME}` is {factor}, but the cluster has fewer brokers");
         found
             .add(given.place_near(NAME), message)
-            .label("share groups would never get a partition");
+            .label("share groups would never be assigned a partition");
     }
 }
 
@@ -55,7 +55,7 @@ pub(super) fn group(
     }
     let given = settings::given(at.inner("share"), Side::Group, ignored, found);
     if let Some(Err((name, why))) = broker.map(|broker| broker.share.check_group(&given.settings)) {
-        found.add(given.place_near(&name), why).label("the broker refuses this");
+        found.add(given.place_near(&name), why).label("the broker rejects this");
     }
     if plan.client != ClientLibrary::Java {
         found
@@ -66,9 +66,7 @@ pub(super) fn group(
         let name = entry.key.as_str();
         if OF_OTHER_CONSUMERS.contains(&name) {
             let message = format!("`{name}` cannot be set when using a share group");
-            found
-                .add(entry.place(), message)
-                .help("the table `share` has the group's own settings");
+            found.add(entry.place(), message).help("group-level settings go in the `share` table");
         } else if NOT_READ.contains(&name) && !ignored.iter().any(|it| it == name) {
             found
                 .add(entry.place(), format!("`{name}` has no effect in a share group"))
@@ -86,8 +84,8 @@ fn app(plan: &GroupPlan, at: Spot<'_>, found: &mut Findings) {
         .iter()
         .all(|step| matches!(step, Poll | Process | ProcessThenCommit | Commit | CommitAsync))
     {
-        let help = "what can be: poll, process, process+commit, commit, commit-async";
-        found.add(at.value("loop"), "a member of a share group cannot take these steps").help(help);
+        let help = "expected one of: poll, process, process+commit, commit, commit-async";
+        found.add(at.value("loop"), "a share group does not support this loop").help(help);
     }
     let is_explicit =
         |member: &String| plan.settings_of(member).get(MODE).is_some_and(|it| it == "explicit");
@@ -95,14 +93,16 @@ fn app(plan: &GroupPlan, at: Spot<'_>, found: &mut Findings) {
         OnError::Crash | OnError::Close | OnError::Skip => {}
         OnError::Release | OnError::Reject if plan.members.iter().all(is_explicit) => {}
         OnError::Release | OnError::Reject => {
-            let message = "only a program that acknowledges each record can release or reject one";
+            let message = "releasing or rejecting a record requires explicit acknowledgement";
             found
                 .add(at.value("on-error"), message)
                 .help(format!("set config.{MODE} = \"explicit\""));
         }
         _ => {
-            let help = "what can be: crash, close, skip, release, reject";
-            found.add(at.value("on-error"), "a member of a share group cannot react so").help(help);
+            let help = "expected one of: crash, close, skip, release, reject";
+            found
+                .add(at.value("on-error"), "a share group does not support this `on-error`")
+                .help(help);
         }
     }
     for (key, is_given) in [
@@ -111,15 +111,18 @@ fn app(plan: &GroupPlan, at: Spot<'_>, found: &mut Findings) {
     ] {
         if is_given {
             found
-                .add(at.entry(key), format!("a simulated share group has no such `{key}`"))
+                .add(
+                    at.entry(key),
+                    format!("a simulated share group does not support this `{key}`"),
+                )
                 .help("remove it");
         }
     }
 }
 
-/// Checks a reader, or a group that is no share group. `tables` have its settings.
+/// Checks a reader or an ordinary consumer group. `tables` are its `config` tables.
 pub(super) fn other_consumer(app: &App, at: Spot<'_>, tables: &[Spot<'_>], found: &mut Findings) {
-    let help = "give a group the table `share`, or remove it";
+    let help = "add a `share` table to the group, or remove this";
     if matches!(app.on_error, OnError::Release | OnError::Reject) {
         found
             .add(at.value("on-error"), "only a share group releases or rejects records")

@@ -1,15 +1,15 @@
-//! Finds the places of a plan's parts in the file.
+//! Maps the parts of a plan back to their spans in the file.
 
 use crate::problem::Place;
 use crate::tree::{Entry, Table, Value};
 
 static EMPTY: Table = Table { entries: Vec::new() };
 
-/// A table of the file.
+/// A cursor on one table of the syntax tree.
 #[derive(Clone, Copy)]
 pub(super) struct Spot<'t> {
     pub table: &'t Table,
-    /// The place of problems with the whole table.
+    /// The span at which problems with the table as a whole are reported.
     pub header: Place,
 }
 
@@ -29,7 +29,7 @@ impl<'t> Spot<'t> {
         }
     }
 
-    /// Returns the table below the only key, which names an enumeration's variant.
+    /// Returns the table under the only key, which is how an enum variant is represented.
     pub(super) fn only(self) -> Spot<'t> {
         match self.table.entries.first() {
             Some(entry) => Spot::of(&entry.node.value, self.header),
@@ -41,12 +41,12 @@ impl<'t> Spot<'t> {
         self.table.list(key).iter().map(|node| Spot::of(&node.value, node.place))
     }
 
-    /// True if the file itself has the key, and `shape` did not add it.
+    /// True if the key is in the file itself, rather than filled in by `shape`.
     pub(super) fn says(self, key: &str) -> bool {
         self.table.get(key).is_some_and(|entry| entry.key_place != self.header)
     }
 
-    /// Returns the place of a value, or of the table if the key is missing.
+    /// Returns the span of a value, or of the table's header if the key is missing.
     pub(super) fn value(self, key: &str) -> Place {
         self.table.get(key).map_or(self.header, |entry| entry.node.place)
     }

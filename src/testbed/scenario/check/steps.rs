@@ -31,7 +31,10 @@ impl Steps<'_> {
             if self.plan.chaos.is_some()
                 && step.id.as_ref().is_some_and(|id| id.starts_with("chaos-"))
             {
-                found.add(place, "the steps of [chaos] have names like this: use another one");
+                found.add(
+                    place,
+                    "ids that start with `chaos-` are reserved for the steps of [chaos]",
+                );
             }
             self.trigger(&step.trigger, at.inner("trigger"), found);
             self.action(&step.action, at.inner("action").only(), found);
@@ -64,7 +67,7 @@ impl Steps<'_> {
             End::Quiescent => self.plan.limit(),
         };
         if time > end {
-            found.add(place, format!("this step can never fire: the run is over at {end}"));
+            found.add(place, format!("this step can never fire: the run ends at {end}"));
         }
     }
 
@@ -136,8 +139,8 @@ impl Steps<'_> {
             Action::DeleteRecords { partition, before } => {
                 self.references.partition(partition, at.value("partition"), found);
                 if let SeekTo::Beginning | SeekTo::Time(_) = before {
-                    let message = "records are deleted before an offset";
-                    found.add(at.value("before"), message).help("write a number, or \"end\"");
+                    let message = "`before` cannot be \"beginning\" or a time";
+                    found.add(at.value("before"), message).help("write an offset, or \"end\"");
                 }
             }
             Action::AddBroker { broker, .. } => self.add_broker(broker, node, found),
@@ -145,22 +148,22 @@ impl Steps<'_> {
         }
     }
 
-    /// Checks the machine whose handler a step disturbs.
+    /// Checks the target of `stall` or `throw`, which must be a simulated consumer.
     fn handler(&self, who: &String, node: Place, found: &mut Findings) {
         self.references.check(who, node, &[Subject::Member, Subject::Reader], found);
         let mut programs = self.plan.groups.values().filter(|group| group.is_program());
         if programs.any(|group| group.members.contains(who)) {
-            let message = format!("`{who}` is a real program, whose handler nobody can reach");
-            found.add(node, message).help("use `pause`, or let a service take long or fail");
+            let message = format!("`{who}` is a real program, so its handler cannot be controlled");
+            found.add(node, message).help("use `pause`, or make a service slow or failing");
         }
     }
 
-    /// Checks the member of a deployment, and its settings afterwards.
+    /// Checks the target of `deploy`, and the member's resulting configuration.
     fn deploy(&self, member: &str, config: &ConfigMap, at: Spot<'_>, found: &mut Findings) {
         self.references.check(member, at.value("node"), &[Subject::Member], found);
         let Some((name, group)) = self.plan.group_of(member) else { return };
         if group.is_program() {
-            let message = format!("`{member}` is a real program, which has its own settings");
+            let message = format!("`{member}` is a real program, which controls its own settings");
             found.add(at.value("node"), message).help("use `stop`, and then `restart`");
             return;
         }
@@ -182,7 +185,7 @@ impl Steps<'_> {
         self.references.node(who, place, found);
     }
 
-    /// Checks the target of a disk fault: a broker or a controller, because clients keep nothing on disk.
+    /// Checks the target of a disk fault. It must be a broker or a controller, because clients store nothing on disk.
     fn disk(&self, who: &NodeRef, place: Place, found: &mut Findings) {
         self.references.node(who, place, found);
         if let NodeRef::Name(name) = who
@@ -191,12 +194,12 @@ impl Steps<'_> {
                 None | Some(Subject::Broker | Subject::Controller)
             )
         {
-            let message = format!("`{name}` keeps nothing on its disk");
+            let message = format!("`{name}` stores nothing on disk");
             found.add(place, message).help("name a broker, or leader:orders-0");
         }
     }
 
-    /// Checks the machines or links on which the action acts.
+    /// Checks the machines or links that the action targets.
     fn target(&self, action: &Action, at: Spot<'_>, found: &mut Findings) {
         match action.clone().target() {
             Target::Machine(node) => self.references.node(node, at.value("node"), found),
@@ -218,34 +221,37 @@ impl Steps<'_> {
         if let Some(first) = self.references.names.first_partitions(topic)
             && i64::from(partitions) <= first
         {
-            let message =
-                format!("`{topic}` has {first} partitions already: {partitions} are not more");
+            let message = format!(
+                "`{topic}` already has {first} partitions, so {partitions} is not an increase"
+            );
             found
                 .add(at.value("partitions"), message)
-                .label("Kafka refuses this with InvalidPartitionsException")
-                .help("`partitions` is how many there are to be in all");
+                .label("Kafka rejects this with InvalidPartitionsException")
+                .help("`partitions` is the new total");
         }
     }
 
-    /// Checks an added broker's name, which must have the next number.
+    /// Checks that an added broker has the next free number.
     fn add_broker(&self, name: &str, place: Place, found: &mut Findings) {
         let names = self.references.names;
         let number = name.strip_prefix('b').and_then(|number| number.parse::<i64>().ok());
         let last = names.brokers + names.added.len() as i64;
         let next = names.brokers + 1;
         if names.first_brokers().any(|broker| broker == name) {
-            let message = format!("`{name}` is there from the beginning");
+            let message = format!("`{name}` already exists when the trial starts");
             found.add(place, message).help(format!("the next broker is `b{next}`"));
         } else if !number.is_some_and(|number| (next..=last).contains(&number)) {
             let message = format!("`{name}` is not the next broker");
-            found.add(place, message).help(format!("brokers are numbered: write `b{next}`"));
+            found
+                .add(place, message)
+                .help(format!("brokers are numbered consecutively: write `b{next}`"));
         } else if number.is_some_and(|number| number > MAX_BROKERS) {
-            found.add(place, format!("this build takes at most {MAX_BROKERS} brokers"));
+            found.add(place, format!("at most {MAX_BROKERS} brokers are supported"));
         }
     }
 }
 
-/// Reports steps that wait for each other in a circle, because they never fire.
+/// Reports cycles of steps that wait for each other, because they can never fire.
 fn waits_for_itself(steps: &[Step], ids: &SortedMap<String, Place>, found: &mut Findings) {
     let mut waits = SortedMap::new();
     for Step { id, trigger, .. } in steps {
@@ -268,7 +274,7 @@ fn waits_for_itself(steps: &[Step], ids: &SortedMap<String, Place>, found: &mut 
     }
 }
 
-/// Returns the kinds that can report an event. A step that waits for it from another kind never fires.
+/// Returns the kinds of subject at which an event can occur. A step that waits for it elsewhere would never fire.
 fn reporters(event: EventName) -> &'static [Subject] {
     use EventName::*;
     use Subject::{Broker, Controller, Group, Member, Partition, Producer, Reader, Service, Topic};
@@ -304,7 +310,7 @@ fn reporters(event: EventName) -> &'static [Subject] {
     }
 }
 
-/// True for the events of a producer, which members of groups may have as well.
+/// True for producer events, which also occur at group members that have a producer.
 fn is_of_producers(event: EventName) -> bool {
     use EventName::*;
     matches!(
@@ -338,7 +344,7 @@ fn concerns_records(event: EventName) -> bool {
     )
 }
 
-/// Checks that the event can happen to `of` this often, and that it concerns records if `record` is given.
+/// Checks that the event can occur `count` times at `of`, and that it concerns individual records if `record` is given.
 pub(super) fn awaited(
     event: EventName,
     of: Option<&str>,
@@ -349,7 +355,7 @@ pub(super) fn awaited(
     found: &mut Findings,
 ) {
     if count == 0 {
-        found.add(at.value("count"), "`count` cannot be 0: the first event is 1");
+        found.add(at.value("count"), "`count` cannot be 0: events are counted from 1");
     }
     if let Some(name) = of
         && let Some(subject) = references.check(name, at.value("of"), EVERYBODY, found)
@@ -359,13 +365,12 @@ pub(super) fn awaited(
             && !references.names.produces(name);
         if !reporters(event).contains(&subject) || lacks_producer {
             let kind = subject.word();
-            let message = format!(
-                "`{event}` never happens to `{name}`, which is {kind}: this can never fire"
-            );
+            let message =
+                format!("`{event}` never occurs at `{name}`, which is {kind}: this can never fire");
             let kinds: Vec<_> = reporters(event).iter().map(|kind| kind.word()).collect();
             let help = match lacks_producer {
                 true => "give the group a producer: [groups.NAME.producer]".to_owned(),
-                false => format!("it happens to {}", kinds.join(", ")),
+                false => format!("it occurs at {}", kinds.join(", ")),
             };
             found.add(at.value("of"), message).help(help);
         }
@@ -373,14 +378,15 @@ pub(super) fn awaited(
         let sent = records.and_then(|records| u64::try_from(records).ok());
         if let Some(records) = sent.filter(|records| *records < count && event == EventName::Acked)
         {
-            let message =
-                format!("{name} sends {records} records: the {count}th `acked` can never come");
+            let message = format!(
+                "{name} sends only {records} records, so `acked` cannot occur {count} times"
+            );
             found.add(at.value("count"), message);
         }
     }
     if let Some(record) = record {
         if !concerns_records(event) {
-            let message = format!("`{event}` does not concern single records");
+            let message = format!("`{event}` does not concern individual records");
             found.add(at.entry("record"), message).help("remove `record`");
         }
         references.record(record, at.value("record"), found);

@@ -1,4 +1,4 @@
-//! Checks transactions: the producers of members, and settings without an effect outside of transactions.
+//! Checks the producers of group members, and the keys that have an effect only with transactions.
 
 use retrial_config::{ProducerConfig, Side};
 use retrial_plan::{App, EffectKind, GroupPlan, LoopStep, ProducerPlan, Subject, TextTemplate};
@@ -9,10 +9,10 @@ use super::{spot::Spot, whole::within};
 use crate::problem::Findings;
 
 const ID: &str = "transactional.id";
-/// A limit, as for the records of a producer.
+/// The same limit as for a producer's record count.
 const MAX_RECORDS: i64 = 1_000_000;
 
-/// Checks the keys that cut a producer's records into transactions.
+/// Checks the keys that divide a producer's records into transactions.
 pub(super) fn of_producer(plan: &ProducerPlan, given: &Given, at: Spot<'_>, found: &mut Findings) {
     let records = i64::try_from(plan.app.records_per_transaction).unwrap_or(i64::MAX);
     within("records-per-transaction", records, 1..=MAX_RECORDS, at, found);
@@ -28,12 +28,12 @@ pub(super) fn of_producer(plan: &ProducerPlan, given: &Given, at: Spot<'_>, foun
     }
 }
 
-/// True if the program needs a producer of its own.
+/// True if the consumer's application needs a producer.
 fn produces(app: &App) -> bool {
     app.effect == EffectKind::Produce || app.steps.iter().any(|step| step.is_transactional())
 }
 
-/// Checks the program of a reader, which has no producer.
+/// Checks that a reader's application does not need a producer.
 pub(super) fn of_reader(app: &App, at: Spot<'_>, found: &mut Findings) {
     if produces(app) {
         let message = "a reader has no producer";
@@ -81,8 +81,8 @@ impl Clients<'_> {
             }
             None if begins => ("transactions need a transactional.id", "add it to producer.config"),
             Some(_) if !begins => (
-                "a producer with a transactional.id sends only in transactions",
-                "put \"begin-transaction\" and \"commit-transaction\" into the loop",
+                "a producer with a transactional.id can send only inside a transaction",
+                "add \"begin-transaction\" and \"commit-transaction\" to the loop",
             ),
             _ => return,
         };

@@ -1,4 +1,4 @@
-//! Checks a whole plan, in the order of the file.
+//! Runs all checks on a plan, in the order in which files usually list its parts.
 
 use std::{ops::RangeInclusive, time::Duration};
 
@@ -13,13 +13,14 @@ use super::{
 use crate::problem::{Findings, Place};
 use crate::{tree::Table, words::did_you_mean};
 
-/// The largest number of faults that `[chaos]` may draw.
+/// The maximum number of faults that `[chaos]` may generate.
 const MOST_FAULTS: u128 = 1000;
 
-/// The only profile of this build. Every default comes from it.
+/// The only supported Kafka profile, which supplies all defaults.
 const PROFILE: &str = "4.1";
 
-/// Returns the brokers' settings, and their configuration if Kafka accepts it. Other parts take defaults from it.
+/// Returns the broker settings, and the typed configuration if Kafka would accept them. Topics take their defaults from
+/// it.
 pub(crate) fn cluster_settings(
     root: &Table,
     found: &mut Findings,
@@ -32,7 +33,7 @@ pub(crate) fn cluster_settings(
     (given, broker)
 }
 
-/// Reports the plan's mistakes, with their places in the tree.
+/// Reports every error in the plan, at its span in the syntax tree.
 pub(crate) fn plan(
     plan: &Plan,
     root: &Table,
@@ -63,7 +64,7 @@ pub(crate) fn plan(
     }
 }
 
-/// Reports a limit at which the trial would be over too early.
+/// Checks `[run]`, including that `limit` leaves enough time for the plan.
 fn run(plan: &Plan, at: Spot<'_>, found: &mut Findings) {
     cluster::share("thread-switches", plan.run.thread_switches, at, found);
     let Some(limit) = plan.run.limit else { return };
@@ -71,18 +72,18 @@ fn run(plan: &Plan, at: Spot<'_>, found: &mut Findings) {
     if let End::At(end) = plan.run.end
         && end > limit
     {
-        messages.push(format!("the trial is over at {limit}, before its `end` at {end}"));
+        messages.push(format!("the trial is cut off at {limit}, before its `end` at {end}"));
     }
     for (name, producer) in &plan.producers {
         let needs = Span(producer.shortest_load());
         if needs > limit {
             messages.push(format!(
-                "the trial is over at {limit}, but {name} needs {needs} to send its records"
+                "the trial is cut off at {limit}, but {name} needs {needs} to send its records"
             ));
         }
     }
     for message in messages {
-        let help = "without `limit`, a trial has the time that it needs";
+        let help = "raise `limit`, or remove it to have it derived from the file";
         found.add(at.value("limit"), message).help(help);
     }
 }
@@ -91,41 +92,41 @@ fn chaos(chaos: &ChaosPlan, references: References<'_>, at: Spot<'_>, found: &mu
     for (key, is_empty) in [("faults", chaos.faults.is_empty()), ("nodes", chaos.nodes.is_empty())]
     {
         if is_empty {
-            found.add(at.value(key), format!("`{key}` is empty, so there is nothing to draw"));
+            found.add(at.value(key), format!("`{key}` must not be empty"));
         }
     }
     for node in &chaos.nodes {
         references.node(node, at.value("nodes"), found);
         if !matches!(node, NodeRef::Name(_)) {
-            let message =
-                format!("`{node}` is a role, which no machine may have when the fault is due");
+            let message = format!("`{node}` is a role, which may be vacant when the fault is due");
             found.add(at.value("nodes"), message).help("name machines, like b1 or billing/1");
         }
     }
     if chaos.every.min.0 < Duration::from_millis(1) {
-        found.add(at.value("every"), "there must be time between two faults: 1ms at least");
+        found.add(at.value("every"), "the interval between faults must be at least 1ms");
     }
     let faults = chaos.until.0.saturating_sub(chaos.from.0).as_millis()
         / chaos.every.min.0.as_millis().max(1);
     if faults > MOST_FAULTS {
-        let message = format!("up to {faults} faults are too many: {MOST_FAULTS} are allowed");
-        found.add(at.value("until"), message).help("let `every` be longer, or `until` earlier");
+        let message =
+            format!("this could generate {faults} faults, but at most {MOST_FAULTS} are allowed");
+        found.add(at.value("until"), message).help("increase `every`, or decrease `until`");
     }
     if chaos.from >= chaos.until {
-        found.add(at.value("until"), "the chaos ends before it begins");
+        found.add(at.value("until"), "`until` must be later than `from`");
     }
 }
 
 fn profile(given: &str, top: Spot<'_>, found: &mut Findings) {
     if given != PROFILE {
-        let message = format!("this build has no profile of Kafka {given}");
+        let message = format!("there is no profile for Kafka {given}");
         let near = did_you_mean(given, [PROFILE]);
-        let help = near.unwrap_or_else(|| format!("it has {PROFILE}"));
+        let help = near.unwrap_or_else(|| format!("the only profile is {PROFILE}"));
         found.add(top.value("kafka"), message).help(help);
     }
 }
 
-/// Reports a number outside the range that this build accepts.
+/// Reports a number outside the supported range.
 pub(super) fn within(
     key: &str,
     value: impl Into<i64>,
@@ -137,8 +138,7 @@ pub(super) fn within(
     if !allowed.contains(&value) {
         let min = allowed.start();
         let max = allowed.end();
-        let message =
-            format!("`{key}` cannot be {value}: this build takes numbers from {min} to {max}");
+        let message = format!("`{key}` cannot be {value}: expected a number from {min} to {max}");
         found.add(at.value(key), message);
     }
 }

@@ -1,4 +1,4 @@
-//! Tests the messages for wrong files, mistake by mistake.
+//! Tests the error messages for invalid files, one error at a time.
 
 use super::{GOOD, load};
 use crate::{Scenario, words::ERRORS};
@@ -48,7 +48,7 @@ id = "other"
 records = 20
 "#;
 
-/// Changes of the small file, each with one mistake. A line of the file is replaced; `\\n` is a line end.
+/// Edits to the small file that each introduce one error, written as `old => new`. `\\n` is a line break.
 const MISTAKES: &str = r#"
 # an unknown word is answered with the nearest one
 every = "5ms" => evry = "5ms"
@@ -218,13 +218,13 @@ end = "60s" => limit = "80ms"
 [topics.orders] => [chaos]\nfaults = ["crash"]\nnodes = ["b1"]\nevery = "1s"\nfor = "1s"\nuntil = "9s"\n[[step]]\nid = "chaos-1"\nat = "1s"\ndo = "crash"\nnode = "b2"\n[topics.orders]
 "#;
 
-/// Returns the messages and helps for the small file with this change.
+/// Returns the messages and help texts for the small file with this edit.
 fn told(change: &str) -> String {
     let (old, new) = change.split_once(" => ").expect("`old => new`");
     let [old, new] = [old, new].map(|lines| format!("{}\n", lines.replace("\\n", "\n")));
     assert_eq!(SMALL.matches(&old).count(), 1, "{old}");
     let Err(problems) = load(&SMALL.replace(&old, &new)) else { panic!("accepted: {new}") };
-    // Every problem must also have a text.
+    // Every problem must also render without panicking.
     assert!(problems.to_string().ends_with("nothing was run\n"));
     let told = |one: crate::Finding| match one.help {
         Some(help) => format!("    {}: {} ({help})\n", one.line, one.message),
@@ -234,7 +234,7 @@ fn told(change: &str) -> String {
 }
 
 #[test]
-fn every_mistake_is_told_once_with_its_line_and_help() {
+fn every_error_is_reported_once_with_its_line_and_help() {
     load(SMALL).unwrap_or_else(|problems| panic!("{problems}"));
     let mut all = String::new();
     for line in MISTAKES.lines().skip(1) {
@@ -249,14 +249,14 @@ fn every_mistake_is_told_once_with_its_line_and_help() {
 }
 
 #[test]
-fn all_mistakes_are_told_at_once() {
+fn all_errors_are_reported_at_once() {
     let text = include_str!("../../../../tests/fixtures/scenarios/everything-wrong.scenario.toml");
     let problems = Scenario::load("x", "everything-wrong.scenario.toml", text, &[]).unwrap_err();
     insta::assert_snapshot!(problems);
 }
 
 #[test]
-fn all_syntax_errors_are_told_at_once() {
+fn all_syntax_errors_are_reported_at_once() {
     let text = include_str!("../../../../tests/fixtures/scenarios/syntax.scenario.toml");
     let problems = Scenario::load("x", "syntax.scenario.toml", text, &[]).unwrap_err();
     insta::assert_snapshot!(problems);
@@ -296,9 +296,9 @@ fn a_share_group_has_only_what_kafka_allows_it() {
     for (file, set, told) in [
         (SMALL, "groups.billing.app.on-error=release", "only a share group releases"),
         (SMALL, "groups.billing.config.share.acquire.mode=record_limit", "only in a share group"),
-        (&shared, "groups.billing.app.on-error=reject", "acknowledges each record"),
-        (&shared, "groups.billing.app.on-error=retry", "cannot react so"),
-        (&shared, "groups.billing.app.loop=[\"poll\", \"hand-off\"]", "cannot take these steps"),
+        (&shared, "groups.billing.app.on-error=reject", "requires explicit acknowledgement"),
+        (&shared, "groups.billing.app.on-error=retry", "does not support this `on-error`"),
+        (&shared, "groups.billing.app.loop=[\"poll\", \"hand-off\"]", "support this loop"),
         (&shared, "groups.billing.client=librdkafka", "only Java's"),
         (&shared, "groups.billing.config.auto.offset.reset=latest", "cannot be set when"),
         (&shared, "groups.billing.share.share.delivery.count.limit=11", "range 2 to 10"),
@@ -382,7 +382,7 @@ fn a_step_at_an_event_that_apache_kafka_does_not_show_is_refused_there() {
         "{told}"
     );
     assert!(told.contains("when = \"member-removed\""), "{told}");
-    // The log has the members of the new protocol.
+    // With the new protocol, membership changes are written to the log, so they can be observed.
     let new =
         removed.replace("enable.auto.commit", "group.protocol = \"consumer\"\nenable.auto.commit");
     Scenario::load("x", "x", &new, &on_kafka).unwrap_or_else(|problems| panic!("{problems}"));

@@ -1,4 +1,4 @@
-//! Tests the meaning of correct files.
+//! Tests how valid files are interpreted.
 
 use std::time::Duration;
 
@@ -123,7 +123,7 @@ fn a_variant_leaves_out_keys_of_the_base() {
     assert!(!changed.producers["shop"].config.contains_key("acks"));
     assert_eq!(changed.topics["audit.log"].replicas, None);
     let told = unset("[\"producers.shop.conf\"]").unwrap_err().to_string();
-    assert!(told.contains("there is no `producers.shop.conf` to leave out"), "{told}");
+    assert!(told.contains("there is no `producers.shop.conf` to unset"), "{told}");
 }
 
 #[test]

@@ -47,7 +47,7 @@ pub(super) fn scenarios() -> Vec<(String, String)> {
     found
 }
 
-/// Returns the reason why the value does not fit the schema.
+/// Returns why the value does not match the schema, or `None` if it does.
 fn misfit(value: &Value, schema: &Value, root: &Value) -> Option<String> {
     if let Some(reference) = schema["$ref"].as_str() {
         let name = reference.strip_prefix("#/$defs/").unwrap();

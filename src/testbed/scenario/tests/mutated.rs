@@ -1,11 +1,11 @@
-//! Tests that loading a damaged file never panics, and returns a scenario or problems.
+//! Tests that loading a corrupted file never panics, but returns a scenario or problems.
 
 use proptest::prelude::*;
 
 use super::GOOD;
 use crate::Scenario;
 
-/// One change of a text. Positions are fractions of its length.
+/// One mutation of a text. Positions are fractions of its length.
 #[derive(Clone, Debug)]
 enum Damage {
     Cut { from: f64, length: usize },
@@ -66,7 +66,7 @@ fn suffer(text: &str, damage: &Damage) -> String {
     }
 }
 
-/// Checks that loading returns a scenario, or problems that can be shown.
+/// Checks that loading returns a scenario, or problems that can be rendered.
 fn comes_to_an_end(bytes: &[u8], sets: &[String]) {
     if let Err(problems) = Scenario::load_bytes("x", "x.toml", bytes, sets) {
         assert!(!problems.is_empty());

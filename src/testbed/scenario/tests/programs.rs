@@ -1,4 +1,4 @@
-//! Real programs in scenario files, and what cannot stand beside them.
+//! Tests real programs in scenario files, and the keys that cannot be combined with them.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use retrial_plan::Plan;
 use super::load;
 
 #[test]
-fn a_real_program_decides_for_itself() {
+fn keys_of_simulated_clients_are_rejected_for_a_real_program() {
     let found = load(
         r#"
 scenario = 1
@@ -62,7 +62,7 @@ fn a_group_has_a_list_of_effects() {
 fn effects_that_cannot_work_are_rejected() {
     for (effects, message) in [
         (r#"{ line = "ok {record}", topic = "dlq" }"#, "exactly one of"),
-        (r#"[{ topic = "dlq", alternative = true }]"#, "none is required"),
+        (r#"[{ topic = "dlq", alternative = true }]"#, "must not be an alternative"),
         (r#"[{ topic = "dlq" }, { topic = "dlq" }]"#, "listed twice"),
         (r#"[{ topic = "dlq" }, { topic = "mails" }]"#, "`mails`"),
         (r#"[{ topic = "dlq", alternativ = true }]"#, "did you mean `alternative`"),

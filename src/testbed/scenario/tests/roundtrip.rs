@@ -36,6 +36,6 @@ fn any_text_may_stand_in_a_file() {
 }
 
 #[test]
-fn a_written_plan_looks_like_a_file_by_hand() {
+fn a_printed_plan_looks_hand_written() {
     insta::assert_snapshot!(to_toml(&load(GOOD).unwrap().plan));
 }

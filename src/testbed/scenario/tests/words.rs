@@ -12,7 +12,7 @@ use crate::explain::{explanations, meanings};
 const OF_NAMES: [&str; 8] =
     ["topics", "producers", "groups", "readers", "services", "env", "seek", "step-say"];
 
-/// Returns the settings, calls and exceptions that a text names.
+/// Returns the settings, calls and exceptions that a text mentions.
 fn terms(text: &str) -> Vec<String> {
     let is_call = |word: &str| word.ends_with("()") || word.ends_with("Exception");
     let is_lower = |part: &str| !part.is_empty() && part.chars().all(|c| c.is_ascii_lowercase());
@@ -30,14 +30,14 @@ fn terms(text: &str) -> Vec<String> {
     words.filter(|word| !is_file(word) && (is_call(word) || is_setting(word))).collect()
 }
 
-/// Adds the dotted keys of a file, without the names in them, and the terms of its texts.
+/// Collects a file's dotted keys, except those that end in a user-chosen name, and the terms in its strings.
 fn collect(value: &Value, path: &[&str], asked: &mut Vec<String>) {
     match value {
         Value::Table(table) => {
             for (key, value) in table {
                 let path = [path, &[key]].concat();
                 let is_name = path.len() > 1 && OF_NAMES.contains(&path[path.len() - 2]);
-                // TOML makes a table of each word in the name of a setting.
+                // TOML turns each word of a dotted setting name into a table.
                 let is_part = value.is_table()
                     && path[..path.len() - 1].iter().any(|it| matches!(*it, "config" | "share"));
                 if !is_name && !is_part {

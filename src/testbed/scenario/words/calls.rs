@@ -1,22 +1,22 @@
-//! Explains the calls of Kafka's clients, as lessons and reports name them.
+//! Entries for the Kafka client calls that lessons and reports mention.
 
 use super::words;
 
 words! {
-    /// Calls of producers and consumers. `explain` finds them with and without brackets.
+    /// Producer and consumer calls. `explain` finds them with or without parentheses.
     CALLS
-    "send": "Puts a record into the producer's buffer and returns at once. The record is written when its result says so."
+    "send": "Adds a record to the producer's buffer and returns immediately. The record is known to be written only once its future completes successfully."
     "get": "Waits for the result of a send: the record's partition and offset, or an error."
-    "close": "Ends a client. A producer first sends its buffer. A consumer first commits its position, unless enable.auto.commit is false, and leaves its group."
-    "subscribe": "Names the topics that a consumer reads as a member of its group. The group gives it partitions."
-    "poll": "Returns the next records of the consumer's partitions, and moves its position behind them. In the Java client it also commits automatically."
+    "close": "Closes a client. A producer first sends its buffered records. A consumer first commits its position, unless enable.auto.commit is false, and leaves its group."
+    "subscribe": "Subscribes a consumer to topics as a member of its group, which then assigns partitions to it."
+    "poll": "Returns the next records from the consumer's partitions and advances its position past them. In the Java client it also performs auto-commit."
     "commit": "Stores the consumer's position as the group's committed offset. In the Java client it is called commitSync() or commitAsync()."
-    "commitSync": "Stores the consumer's position as the group's committed offset, and waits for the answer."
-    "commitAsync": "Stores the consumer's position as the group's committed offset, and does not wait for the answer."
-    "seek": "Sets the position of a running consumer. The committed offset stays as it is."
-    "initTransactions": "Gets the producer's id and epoch from the coordinator. It shuts out older producers with the same transactional.id and ends their transactions."
-    "beginTransaction": "Begins a transaction. The following records belong to it."
+    "commitSync": "Stores the consumer's position as the group's committed offset, and waits for the response."
+    "commitAsync": "Stores the consumer's position as the group's committed offset, without waiting for the response."
+    "seek": "Sets the position of a running consumer. It does not change the committed offset."
+    "initTransactions": "Obtains a producer id and epoch from the transaction coordinator. This fences older producers with the same transactional.id and completes their open transactions."
+    "beginTransaction": "Begins a transaction. Records sent afterwards belong to it."
     "sendOffsetsToTransaction": "Adds a consumer's offsets to the transaction, so that they are committed together with its records."
-    "commitTransaction": "Ends the transaction: its records and offsets count."
-    "abortTransaction": "Ends the transaction: its records and offsets do not count. The records stay in the log."
+    "commitTransaction": "Commits the transaction: its records become visible to read_committed consumers, and its offsets take effect."
+    "abortTransaction": "Aborts the transaction: its offsets are discarded, and read_committed consumers skip its records, which remain in the log."
 }

@@ -1,28 +1,28 @@
-//! Lines of example for keys and settings, from a scenario file that has every key.
+//! Example lines for keys and settings, taken from a scenario file that uses every key.
 
 use toml::{Table, Value};
 
 use super::NAME;
 
-/// The tests load it.
+/// A test loads this file, so every example is valid.
 pub(crate) const FILE: &str = include_str!("examples.scenario.toml");
 
-/// The file as it is written.
+/// The parsed file, without any expansion of shorthand.
 pub(crate) struct Examples(Value);
 
 impl Examples {
     pub(crate) fn read() -> Self {
-        let file: Table = FILE.parse().expect("the file is a part of the program");
+        let file: Table = FILE.parse().expect("the embedded example file is valid TOML");
         Examples(Value::Table(file))
     }
 
-    /// Returns `app.process = "20ms"` for that name and the path `groups.NAME.app.process`.
+    /// Formats the example for a key, such as `app.process = "20ms"` for the path `groups.NAME.app.process`.
     pub(crate) fn line(&self, path: &[String], name: &str) -> Option<String> {
         find(&self.0, path).map(|value| format!("{name} = {value}"))
     }
 }
 
-/// Returns the first value at a path, in which [`NAME`] stands for any name.
+/// Returns the first value at a path, in which [`NAME`] is a wildcard.
 fn find<'v>(value: &'v Value, path: &[String]) -> Option<&'v Value> {
     let Some((first, rest)) = path.split_first() else { return Some(value) };
     match value {

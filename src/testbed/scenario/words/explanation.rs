@@ -1,32 +1,33 @@
-//! One meaning of a name, and the places where files have it.
+//! An entry of `retrial explain`, and the paths by which it is found.
 
 use std::fmt;
 
 use super::NAME;
 
-/// One meaning of a name. A name may have several.
+/// One meaning of a name. A name can have several.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Explanation {
     /// The name as a user writes it.
     pub name: String,
-    /// `a producer setting`, `a guarantee`, `an event`, ...
+    /// A noun phrase that says what the name is: `a guarantee`, `a key of [cluster]`.
     pub kind: String,
     /// The description. Paragraphs are separated by a blank line.
     pub meaning: String,
-    /// Texts with their labels: type, default and example, or a behaviour's choices.
+    /// Labelled details, such as the type, the default and an example, or the values of a historical bug.
     pub details: Vec<(&'static str, String)>,
-    /// The possible values, or those of each part of a list, if only some words are allowed.
+    /// The allowed values (of each element, for a list). Empty if they cannot be enumerated.
     pub choices: Vec<String>,
-    /// Where files have it. A name that is no key has itself.
+    /// The paths by which it is found. For a name that is not a key, this is just the name.
     pub(crate) paths: Vec<Path>,
 }
 
-/// The place of a key in a file. It may be written from any table on: `app.loop`, `groups.billing.app.loop`.
+/// The dotted path of a key. A query may omit leading tables: `app.loop` matches `groups.billing.app.loop`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Path {
-    /// The words between dots. `NAME` stands for any word.
+    /// The segments of the path. `NAME` is a wildcard.
     pub words: Vec<String>,
-    /// The last word with which it may begin. The name of a setting has several words.
+    /// The last segment at which a query may start. It keeps a query from matching only the tail of a dotted setting
+    /// name.
     last_start: usize,
 }
 
@@ -35,12 +36,12 @@ impl Path {
         Path { last_start: words.len().saturating_sub(1), words }
     }
 
-    /// Returns the place of a key inside of this one.
+    /// Returns the path of a key nested in this one.
     pub(crate) fn with(&self, key: &str) -> Self {
         Path::of_key([self.words.as_slice(), &[key.to_owned()]].concat())
     }
 
-    /// Returns the place of a word or a setting below these tables.
+    /// Returns the path of a word or a dotted setting under these tables.
     pub(crate) fn below(tables: &[&str], name: &str) -> Self {
         let words = tables.iter().copied().chain(name.split('.'));
         Path { words: words.map(str::to_owned).collect(), last_start: tables.len() }

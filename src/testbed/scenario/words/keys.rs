@@ -1,63 +1,69 @@
-//! Explains the keys of scenario files: their types and defaults from the JSON Schema, and a line of example.
+//! Builds the entries for the keys of scenario files. Types and defaults come from the JSON Schema, and examples from
+//! `examples.scenario.toml`.
 
 use serde_json::Value;
 
 use super::{Examples, Explanation, NAME, Path};
 
-/// The tables in the order in which a reader needs them. The others come last.
+/// The tables in the order in which a reader needs them. All others follow.
 const ORDER: [&str; 7] = ["cluster", "topics", "producers", "groups", "readers", "step", "expect"];
 
-/// Keys of values that may also be a small table: name, key, example and meaning.
+/// The keys of inline tables, which the schema does not describe: name, parent key, example and description.
 const INLINE: [(&str, &str, &str, &str); 12] = [
     (
         "dedicated",
         "controllers",
         "controllers = { dedicated = 3 }",
-        "The number of controllers that are not brokers.",
+        "The number of dedicated controllers, which are not brokers.",
     ),
-    ("when", "start", START, "The event that the program waits for."),
-    ("of", "start", START, "The machine, client, topic or partition of the event."),
+    ("when", "start", START, "The event that the client waits for before it starts."),
+    (
+        "of",
+        "start",
+        START,
+        "The machine, client, topic or partition at which the event must occur.",
+    ),
     ("count", "start", START, "The number of matching events to wait for."),
     (
         "line",
         "effect",
         "effect = { line = \"charged {record}\" }",
-        "A line that the program prints, on either stream. The pattern must match the whole line. {record} is text that \
-         names the record, {records} a list of ids, and {*} any other text, such as a logger's prefix: \
+        "A line that the program prints to stdout or stderr. The pattern must match the whole line. {record} is text that \
+         identifies the record, {records} a list of ids, and {*} any other text, such as a logger's prefix: \
          \"{*} INFO charged {record}\". {key} and {value} are the record's key and value; {topic}, {partition} and \
-         {offset} are the parts of its place. Other words in {record} must be the same in each line, or the verdicts \
-         are unknown: they may say that the work failed. A line that matches several patterns counts for the longest.",
+         {offset} are its coordinates. Any other words in {record} must be the same in every line, or the verdicts \
+         are unknown, because those words might indicate a failure. A line that matches several patterns counts for the longest.",
     ),
     ("topic", "effect", "effect = { topic = \"mails\" }", "The topic that the program writes to."),
     (
         "call",
         "effect",
         CALL,
-        "A call that the program makes, and that the service does not reject. The whole path must match; it may have \
-         {record} and {*}. Without {record}, the query and the body name the record.",
+        "An HTTP call that the program makes and the service accepts. The whole path must match, and may contain \
+         {record} and {*}. Without {record}, the record is identified from the query and the body.",
     ),
     (
         "id",
         "effect",
         "effect = { topic = \"invoices\", id = \"source\" }",
-        "The name of the field that holds the record's id: in the effect, in the record, or in both. Other fields \
-         there are ignored. Without it, `id` and the topic's name (`order`, `order_id`) are preferred.",
+        "The name of the field that contains the record's id in the effect, in the record, or in both. Other fields \
+         are then ignored. If omitted, `id` and the topic's name (`order`, `order_id`) are preferred.",
     ),
     (
         "alternative",
         "effect",
         "effect = [{ line = \"charged {record}\" }, { topic = \"orders-dlq\", alternative = true }]",
-        "True if this effect completes a record in place of the required ones, as a dead-letter topic does.",
+        "If true, this effect alone completes a record instead of the required ones, as a dead-letter topic does.",
     ),
-    ("min", "latency", LATENCY, "The shortest time."),
-    ("max", "latency", LATENCY, "The longest time."),
-    ("shape", "latency", LATENCY, "The distribution between them: uniform or exp."),
+    ("min", "latency", LATENCY, "The minimum duration."),
+    ("max", "latency", LATENCY, "The maximum duration."),
+    ("shape", "latency", LATENCY, "The distribution between min and max: uniform or exp."),
 ];
 const CALL: &str = "effect = { call = \"POST http://payments/charges\" }";
 const START: &str = "start = { when = \"done\", of = \"shop\", count = 1 }";
 const LATENCY: &str = "latency = { min = \"1ms\", max = \"9ms\", shape = \"exp\" }";
 
-/// Returns every key: those outside of tables first, and then those of one table after the other.
+/// Returns an entry for every key: the top-level keys first, and then those of each table.
 pub(crate) fn keys(schema: &Value, examples: &Examples) -> Vec<Explanation> {
     let mut walk = Walk { schema, examples, found: Vec::new() };
     let root = Place { header: "a scenario file".to_owned(), path: Vec::new(), inner: Vec::new() };
@@ -72,18 +78,18 @@ pub(crate) fn keys(schema: &Value, examples: &Examples) -> Vec<Explanation> {
     walk.found
 }
 
-/// Returns the default that a description states. The schema lacks a default that depends on other keys.
+/// Extracts the default from a description. The schema cannot express a default that depends on other keys.
 fn stated_default(meaning: &str) -> Option<&str> {
     meaning.split_once("The default is ")?.1.split([',', '.']).next()
 }
 
-/// A table of the file.
+/// The position of a table in the file.
 struct Place {
     /// `[groups.NAME]`
     header: String,
     /// `groups`, `NAME`, `app`
     path: Vec<String>,
-    /// The part of the path below the header: `app`.
+    /// The part of the path under the header: `app`.
     inner: Vec<String>,
 }
 
@@ -115,14 +121,14 @@ impl<'s> Walk<'s> {
         let default = match value.get("default").or(whole.get("default")) {
             Some(Value::Object(_)) => None,
             Some(default) => Some(written(default)),
-            None if is_required => Some("none, it must be given".to_owned()),
+            None if is_required => Some("none (required)".to_owned()),
             None => may_be_null.then(|| stated_default(&meaning).unwrap_or("none").to_owned()),
         };
         let mut details = vec![("type", self.kind(whole))];
         details.extend(default.map(|default| ("default", default)));
         let path = [place.path.as_slice(), &[key.to_owned()]].concat();
         let name = [place.inner.as_slice(), &[key.to_owned()]].concat().join(".");
-        // The same key of another table needs no second explanation.
+        // A key that is identical in another table shares that table's entry.
         let same = self.found.iter_mut().find(|other| {
             other.name == name && other.meaning == meaning && other.details.starts_with(&details)
         });
@@ -140,7 +146,8 @@ impl<'s> Walk<'s> {
         self.found.push(Explanation { name, kind, meaning, details, choices, paths });
     }
 
-    /// Goes into the table or tables that a key contains. Kafka's settings are explained by themselves.
+    /// Descends into the table or tables under a key. Kafka's settings are skipped, because they have their own
+    /// entries.
     fn below(&mut self, key: &str, value: &'s Value, place: &Place) {
         let is_root = place.path.is_empty();
         let whole = resolved(self.schema, value);
@@ -167,7 +174,7 @@ impl<'s> Walk<'s> {
         self.table(inside, &below);
     }
 
-    /// Returns the type of a value in words.
+    /// Describes the type of a value.
     fn kind(&self, whole: &Value) -> String {
         if let Some(choices) = choices(whole) {
             return format!("one of {}", choices.join(", "));
@@ -179,15 +186,15 @@ impl<'s> Walk<'s> {
             return forms;
         }
         let kind = match &whole["type"] {
-            // The second kind is null.
+            // The second type is null.
             Value::Array(kinds) => kinds[0].as_str(),
             kind => kind.as_str(),
         };
         match kind {
-            Some("boolean") => "true or false".to_owned(),
-            Some("integer") => "a whole number".to_owned(),
+            Some("boolean") => "a boolean".to_owned(),
+            Some("integer") => "an integer".to_owned(),
             Some("number") => "a number".to_owned(),
-            Some("string") => "text".to_owned(),
+            Some("string") => "a string".to_owned(),
             Some("array") => match choices(resolved(self.schema, &whole["items"])) {
                 Some(choices) => format!("a list of {}", choices.join(", ")),
                 None => "a list".to_owned(),
@@ -228,7 +235,7 @@ fn choices(schema: &Value) -> Option<Vec<&str>> {
     schema["oneOf"].as_array()?.iter().map(|choice| choice["const"].as_str()).collect()
 }
 
-/// Returns a default as a file has it.
+/// Formats a default as TOML.
 fn written(value: &Value) -> String {
     toml::Value::try_from(value).map_or_else(|_| "none".to_owned(), |value| value.to_string())
 }

@@ -1,4 +1,5 @@
-//! Defines the words of files and lessons that are not in the plan's types, each with its meaning.
+//! The entries of `retrial explain` that do not come from the plan's doc comments, and the types that all entries
+//! share.
 
 mod calls;
 mod concepts;
@@ -20,19 +21,19 @@ pub(super) use keys::keys;
 pub(super) use nearest::did_you_mean;
 pub use nearest::nearest;
 
-/// Stands for a name that the author of a file chooses, as in `groups.NAME.members`.
+/// The wildcard for a name that the author of a file chooses, as in `groups.NAME.members`.
 pub(super) const NAME: &str = "NAME";
 
-/// A word with its meaning.
+/// A term and its description.
 #[derive(Debug)]
 pub(super) struct Word {
     pub name: &'static str,
-    /// Its name in kafka-python, if that is another.
+    /// Its name in kafka-python, if that differs.
     pub python: &'static [&'static str],
     pub meaning: &'static str,
 }
 
-/// Makes a list of words, one in each line.
+/// Defines a list of terms, one per line.
 macro_rules! words {
     ($(#[$doc:meta])* $list:ident $($name:literal $(= $python:literal)?: $meaning:literal)*) => {
         $(#[$doc])*

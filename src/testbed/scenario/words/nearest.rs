@@ -1,15 +1,15 @@
-//! Finds the known name that is nearest to a wrong one, for "did you mean".
+//! Finds the closest known name to a misspelt one, for "did you mean" suggestions.
 
-/// Returns the nearest name, if it is near enough.
+/// Returns the closest name, if it is close enough to suggest.
 pub fn nearest<'n>(wrong: &str, names: impl IntoIterator<Item = &'n str>) -> Option<&'n str> {
-    // A third of the letters may differ, as in rustc. Jaro-Winkler also accepts the first half of a long name.
+    // As in rustc, up to a third of the characters may differ. Jaro-Winkler also accepts the first half of a long name.
     let allowed = wrong.chars().count().max(3) / 3;
     let ranked = names.into_iter().map(|name| (strsim::damerau_levenshtein(wrong, name), name));
     let (best, name) = ranked.min()?;
     (best <= allowed || strsim::jaro_winkler(wrong, name) > 0.9).then_some(name)
 }
 
-/// Returns the help for a wrong name, if one of the names is near enough.
+/// Returns a "did you mean" help text, if any name is close enough.
 pub(crate) fn did_you_mean<'n>(
     wrong: &str,
     names: impl IntoIterator<Item = &'n str>,
