@@ -2,6 +2,7 @@
 
 use retrial_history::History;
 use retrial_invariants::{Broken, Violation};
+use retrial_model::Model;
 use retrial_plan::{
     Cause, Comparison, Expectation, ExpectedVerdict, Guarantee, Plan, RecordAt, Subject,
 };
@@ -27,7 +28,7 @@ pub struct Judgement {
 
 /// Returns one judgement for each expectation of the plan.
 pub fn judge(plan: &Plan, history: &History) -> Vec<Judgement> {
-    judge_all(plan, history).judgements
+    judge_all(plan, Model::of(history)).judgements
 }
 
 /// Everything that a trial is judged by.
@@ -44,8 +45,8 @@ pub struct Judged {
 }
 
 /// Judges the plan's expectations, the invariants, and whether the trial hung.
-pub fn judge_all(plan: &Plan, history: &History) -> Judged {
-    let judge = Judge::of(history);
+pub fn judge_all(plan: &Plan, model: Model<'_>) -> Judged {
+    let judge = Judge::with(model);
     Judged {
         judgements: expectations(plan, &judge),
         broken: judge.invariants.broken(),

@@ -31,7 +31,11 @@ struct Described<'a> {
 impl<'a> Judge<'a> {
     /// Folds the history.
     pub fn of(history: &'a History) -> Self {
-        Judge { model: Model::of(history), invariants: Invariants::of(history) }
+        Judge::with(Model::of(history))
+    }
+
+    pub(crate) fn with(model: Model<'a>) -> Self {
+        Judge { invariants: Invariants::of(model.history), model }
     }
 
     /// Judges one guarantee of one group, reader, topic, partition or producer.

@@ -1,7 +1,5 @@
 //! Fills the model's tables in one pass over a history.
 
-use std::borrow::Cow;
-
 use retrial_history::{
     ClientEvent, CommitKind, Delivery, Event, EventId, EventKind, Fates, FaultKind, FinalEvent,
     GroupChange, History, LogChange, LoggedRecord, Loss, MachineEvent, OffsetReach, Outcome, Phase,
@@ -19,16 +17,12 @@ use crate::{shares::ShareGroup, transactions::Transactions};
 impl<'a> Model<'a> {
     /// Folds a history.
     pub fn of(history: &'a History) -> Self {
-        Model::fold(history, Cow::Owned(Timelines::of(history)))
+        Model::with(history, Timelines::default())
     }
 
-    /// Folds a history whose timelines are known, because the runner has followed it.
-    pub fn with(history: &'a History, timelines: &'a Timelines) -> Self {
-        Model::fold(history, Cow::Borrowed(timelines))
-    }
-
-    fn fold(history: &'a History, timelines: Cow<'a, Timelines>) -> Self {
-        let mut model = Model::empty(history, timelines);
+    /// Folds a history, continuing the timelines that the runner kept while it was recorded.
+    pub fn with(history: &'a History, timelines: Timelines) -> Self {
+        let mut model = Model::empty(history, timelines.completed(history));
         let mut outputs = Vec::new();
         for event in &history.events {
             model.apply(event, &mut outputs);
@@ -37,7 +31,7 @@ impl<'a> Model<'a> {
         model
     }
 
-    fn empty(history: &'a History, timelines: Cow<'a, Timelines>) -> Self {
+    fn empty(history: &'a History, timelines: Timelines) -> Self {
         let groups = history.setup.groups.iter();
         let members = groups
             .clone()

@@ -1,6 +1,6 @@
 //! Defines the tables of a finished history.
 
-use std::{borrow::Cow, cell::OnceCell, ops::Deref};
+use std::{cell::OnceCell, ops::Deref};
 
 use retrial_history::{Event, EventId, Fates, FaultKind, History, NodeName, RecordId};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
@@ -21,7 +21,7 @@ type ByGroup<'a, T> = SortedMap<(&'a str, &'a TopicPartition), T>;
 pub struct Model<'a> {
     /// The history that the tables are about.
     pub history: &'a History,
-    pub(crate) timelines: Cow<'a, Timelines>,
+    pub(crate) timelines: Timelines,
 
     /// The event by which each attempt at a record was sent.
     pub sent: HashMap<&'a RecordId, EventId>,

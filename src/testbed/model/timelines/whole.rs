@@ -53,18 +53,30 @@ pub struct Timelines {
     coordinators: Coordinators,
     /// Events of coordinators that another one had replaced, ascending.
     stale: Vec<EventId>,
+    /// The number of events folded so far, and the last of them.
+    folded: (usize, Option<EventId>),
 }
 
 impl Timelines {
     /// Folds a whole history.
     pub fn of(history: &History) -> Self {
-        let mut timelines = Timelines::default();
-        history.events.iter().for_each(|event| timelines.apply(event));
-        timelines
+        Timelines::default().completed(history)
+    }
+
+    /// Folds the events of the history that these timelines have not seen yet.
+    ///
+    /// # Panics
+    /// If they skipped an event.
+    pub(crate) fn completed(mut self, history: &History) -> Self {
+        let (seen, rest) = history.events.split_at(self.folded.0);
+        assert_eq!(seen.last().map(|event| event.id), self.folded.1, "each event is folded once");
+        rest.iter().for_each(|event| self.apply(event));
+        self
     }
 
     /// Folds the next event of the history.
     pub fn apply(&mut self, event: &Event) {
+        self.folded = (self.folded.0 + 1, Some(event.id));
         self.incarnations.apply(event);
         self.coordinators.apply(event);
         match &event.kind {

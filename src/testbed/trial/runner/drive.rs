@@ -8,6 +8,7 @@ use retrial_history::{
     BrokerEvent, EventKind, FinalEvent, LogChange, NodeName, Phase, Recorder, TransactionalBatch,
     TrialEvent,
 };
+use retrial_model::Timelines;
 use retrial_plan::{Action, End, Plan, Start};
 use retrial_sim::{Digest, DiskControl, Message, World};
 use retrial_types::{Offset, TopicPartition};
@@ -50,6 +51,8 @@ pub(super) struct Driven {
     pub kept: Vec<Message>,
     /// The facts that requests have shown about real programs.
     pub written: Arc<Written>,
+    /// The state that the runner folded from the history.
+    pub timelines: Timelines,
     /// Why the trial ended before its last phase.
     pub aborted: Option<TrialEnd>,
 }
@@ -112,6 +115,7 @@ pub(super) async fn drive(world: World, plan: Arc<Plan>, seed: u64, recorder: Re
         kept: drive.world.take_messages(),
         written: Arc::clone(drive.auditor.written()),
         unfired: drive.nemesis.unfired(),
+        timelines: drive.progress.take_timelines(),
         aborted,
     }
 }

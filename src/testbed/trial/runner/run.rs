@@ -4,6 +4,7 @@ use std::{sync::Arc, thread, time::Duration};
 
 use retrial_checker::{Broken, Judged, Trial, TrialEnd, judge_all};
 use retrial_history::{MachineEvent, Message, NodeName, Recorder};
+use retrial_model::Model;
 use retrial_plan::Plan;
 use retrial_sim::{Crash, Fork, World, WorldOptions};
 use retrial_types::Decisions;
@@ -78,7 +79,8 @@ fn run_here(
     }
     let mut history = recorder.finish();
     driven.written.describe(&mut history.setup);
-    let Judged { judgements, broken, hangs, reached } = judge_all(plan, &history);
+    let model = Model::with(&history, driven.timelines);
+    let Judged { judgements, broken, hangs, reached } = judge_all(plan, model);
     let trial = Trial {
         plan: Arc::clone(plan),
         variant: variant.map(str::to_owned),

@@ -255,6 +255,11 @@ impl Progress {
         look(&self.account.lock().timelines)
     }
 
+    /// Hands the timelines over to the checker. The trial must have ended.
+    pub(crate) fn take_timelines(&self) -> Timelines {
+        std::mem::take(&mut self.account.lock().timelines)
+    }
+
     pub(crate) fn unhealed(&self) -> Option<String> {
         self.account.lock().unhealed()
     }
