@@ -49,6 +49,7 @@ class Shape:
     effects: list = field(default_factory=lambda: [CHARGED])
     value: str = TEXT
     producer: list = None  # a real program in place of the simulated producer
+    unique: bool = False  # the scenario declares that the real producer sends no equal records on purpose
     members: int = 2
     partitions: int = 3
     topics: list = field(default_factory=lambda: ["orders"])  # the consumer's input
@@ -99,7 +100,7 @@ SHAPES = [
     Shape("slow-handler", LOST, go("slow-handler"), members=1, idle="2m"),
     Shape("protobuf", LOST, go("protobuf"), producer=go("protobuf-shop")),
     Shape("binary-mirror", LOST, go("binary-mirror"), [Effect("topic", "archive")], producer=go("binary-shop")),
-    Shape("own-resend", "no-duplicate-append", producer=go("own-resend"), steps=LOST_RESPONSES),
+    Shape("own-resend", "no-duplicate-append", producer=go("own-resend"), unique=True, steps=LOST_RESPONSES),
     Shape("unsafe-retries", "no-duplicate-append", producer=go("unsafe-retries"), steps=LOST_RESPONSES),
     Shape("auto-commit-pool", LOST, python("auto_commit_pool"), value=NUMERIC),
     Shape("abort-rewind", LOST, python("abort_rewind"), [INVOICED], NUMERIC),
@@ -117,7 +118,7 @@ def scenario(shape):
     audited = ["orders"] + [effect.declared for effect in shape.effects if effect.kind == "topic"]
     members = [f"billing/{n + 1}" for n in range(shape.members)]
     buggy = "groups.billing" if shape.consumer else "producers.shop"
-    shop = {"program": shape.producer} if shape.producer else {
+    shop = {"program": shape.producer, "unique": shape.unique} if shape.producer else {
         "topic": "orders", "records": RECORDS, "every": "100ms", "key": "customer-{i%5}", "value": shape.value}
     tables = [
         ("[run]", {"idle-timeout": shape.idle}),

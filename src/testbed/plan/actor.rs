@@ -157,6 +157,10 @@ pub struct ProducerPlan {
     /// Environment variables for the program. {member} expands to its machine name, and {i} to its number.
     #[serde(default, skip_serializing_if = "Environment::is_empty")]
     pub env: Environment,
+    /// True if each record that the program sends differs from all its others, for example by an id in its value. Equal
+    /// records are then duplicates. Otherwise a verdict is unknown if they could be either duplicates or separate records.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unique: bool,
     /// The topic to produce to.
     pub topic: String,
     /// The number of records to send.
@@ -283,6 +287,10 @@ pub struct GroupPlan {
     /// its number.
     #[serde(default, skip_serializing_if = "Environment::is_empty")]
     pub env: Environment,
+    /// True if each record that the program sends differs from all its others, for example by an id in its value. Equal
+    /// records are then duplicates. Otherwise a verdict is unknown if they could be either duplicates or separate records.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unique: bool,
     /// The observable effect which shows that the program has processed a record: a printed line, { line = "charged
     /// {record}" }; an output record, { topic = "invoices" }; or an HTTP call, { call = "POST http://payments/charges"
     /// }. If several effects are listed, a record needs all of them, or any one that has alternative = true. A record

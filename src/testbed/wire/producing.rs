@@ -155,8 +155,8 @@ impl Wire {
         if is_guess && self.ambiguous.insert((Arc::clone(&node), Arc::clone(topic))) {
             let reason = format!(
                 "{node} sent equal records to {topic} around a failed or slow request, so a retry \
-                 cannot be told from a new record. Put a unique id into each record's value or headers; \
-                 if they have one, the fact `records` counts the duplicates"
+                 cannot be distinguished from a new record. Put a unique id into each record's value or \
+                 headers, and set `unique = true` for the program"
             );
             let about = Uncertainty::Sends;
             self.tell(&node, ProgramEvent::Uncertain { about, reason: reason.into() });

@@ -3,9 +3,12 @@
 //! 1. The same producer id, epoch, sequence number and content is a retry.
 //! 2. The same topic and content (key, value, headers) as a send that has failed, or has long waited for its response, is
 //!    that record again. Clients may encode it again, in another batch or for another partition.
+//!    So is a record with the content and the timestamp of an acknowledged one, if that one was first sent long ago and has
+//!    failed or waited: a client may discard a response, and retry its batch as it is.
 //! 3. Anything else is a new send, also under a sequence number that was used before.
 //!
-//! Rule 2 is a guess if the program also sends that content on purpose more than once. The wire then says so.
+//! Rule 2 is a guess if the program also sends that content on purpose more than once. The wire then reports that it is
+//! uncertain. If the scenario declares a producer's records `unique`, equal content is always the same record.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -106,6 +109,8 @@ pub(crate) struct Sends {
     by_number: HashMap<(TopicPartition, Numbered, Content), usize>,
     by_content: HashMap<(Scope, TopicName, Content), usize>,
     equals: Vec<Equals>,
+    /// True if the program never sends two different records with equal content.
+    pub are_unique: bool,
 }
 
 impl Outgoing {
@@ -121,6 +126,16 @@ impl Attempt {
             Status::Acknowledged { after } => after >= SLOW,
             _ => now - self.began >= SLOW,
         }
+    }
+
+    /// True if `next` is this send in a batch whose acknowledgement the client has discarded.
+    fn is_retried_after_ack(&self, next: &Outgoing, now: Duration) -> bool {
+        matches!(self.status, Status::Acknowledged { .. })
+            && (self.transmissions > 1 || self.is_slow(now))
+            && now - self.began >= SLOW
+            && next.keeps_batches
+            && next.numbered.is_none()
+            && next.timestamp == self.last.timestamp
     }
 
     /// True if this send may have waited in the client's buffer for long before the application sent `next`.
@@ -160,16 +175,20 @@ impl Sends {
         let only = equals.last.filter(|_| !equals.is_repeated);
         let slow = only.filter(|it| all[*it].is_slow(now));
         let failed = equals.failed.pop_first();
-        let earlier = failed.or(slow.filter(|it| all[*it].status == Status::Open));
+        let earlier = failed
+            .or(slow.filter(|it| all[*it].status == Status::Open))
+            .or(only.filter(|it| self.are_unique || all[*it].is_retried_after_ack(record, now)));
         let was_buffered = only.is_some_and(|it| all[it].was_buffered(record));
         equals.is_suspect |=
             failed.or(slow).is_some() || (was_buffered && matches!(scope, Scope::Client(_)));
         equals.is_repeated |= earlier.is_none() && equals.last.is_some();
         let relation = earlier.map_or(Relation::New, |index| {
-            let Attempt { last, status, .. } = &all[index];
+            let Attempt { last, status, began, .. } = &all[index];
             let is_other_call = last.timestamp != record.timestamp
                 && (record.keeps_batches || last.session() != record.session());
-            if is_other_call || *status == Status::GivenUp {
+            // Nothing has happened yet that would make a client retry.
+            let is_too_soon = failed.is_none() && now - *began < SLOW;
+            if is_other_call || is_too_soon || *status == Status::GivenUp {
                 Relation::Resend(index)
             } else {
                 Relation::Retry(index)

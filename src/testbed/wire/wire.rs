@@ -142,6 +142,11 @@ impl Wire {
         self.has_effects = has_effects;
     }
 
+    /// Declares whether the program's records all differ, so that equal ones are copies of one record.
+    pub fn expect_unique_records(&mut self, are_unique: bool) {
+        self.sends.are_unique = are_unique;
+    }
+
     /// Notes where a new connection leads.
     pub fn connected(&mut self, connection: u64, to: &Address) {
         self.connections.entry(connection).or_default().broker = Some(to.clone());

@@ -6,9 +6,9 @@ use super::{references::References, spot::Spot};
 use crate::problem::{Findings, Place};
 
 /// The keys that apply to a real program. All others configure a simulated client.
-pub(crate) const OF_PRODUCERS: [&str; 5] = ["program", "env", "topic", "start", "app"];
-pub(crate) const OF_GROUPS: [&str; 7] =
-    ["program", "env", "effect", "topics", "members", "start", "app"];
+pub(crate) const OF_PRODUCERS: [&str; 6] = ["program", "env", "unique", "topic", "start", "app"];
+pub(crate) const OF_GROUPS: [&str; 8] =
+    ["program", "env", "unique", "effect", "topics", "members", "start", "app"];
 
 /// The only `app` key that applies to a real program, because a supervisor can restart any program.
 pub(crate) const OF_APP: [&str; 1] = ["restart-after"];
@@ -17,6 +17,7 @@ pub(crate) const OF_APP: [&str; 1] = ["restart-after"];
 pub(super) fn producer(plan: &ProducerPlan, at: Spot<'_>, found: &mut Findings) -> bool {
     let Some(program) = &plan.program else {
         without_effect("env", at, found);
+        without_effect("unique", at, found);
         return false;
     };
     command(program, at, found);
@@ -33,6 +34,7 @@ pub(super) fn group(
 ) -> bool {
     let Some(program) = &plan.program else {
         without_effect("env", at, found);
+        without_effect("unique", at, found);
         without_effect("effect", at, found);
         return false;
     };

@@ -55,6 +55,7 @@ struct Real {
     /// The group whose records it works on; `None` for a producer.
     group: Option<Arc<str>>,
     effects: Option<Arc<Effects>>,
+    has_unique_records: bool,
     restart_after: Option<Span>,
     /// How often it has failed since its last connection.
     failures: Lock<u32>,
@@ -91,6 +92,7 @@ pub fn add_programs(
         environment: variables(node, index, environment, bootstrap),
         group: None,
         effects: None,
+        has_unique_records: false,
         restart_after: None,
         failures: Lock::new(0),
         watches: watches.clone(),
@@ -107,7 +109,8 @@ pub fn add_programs(
     for (name, producer) in &plan.producers {
         let Some(command) = &producer.program else { continue };
         let restart_after = producer.app.restart_after;
-        add(plan, Real { restart_after, ..real(name, 1, command, &producer.env) })?;
+        let real = real(name, 1, command, &producer.env);
+        add(plan, Real { restart_after, has_unique_records: producer.unique, ..real })?;
     }
     for (name, group) in &plan.groups {
         let Some(command) = &group.program else { continue };
@@ -118,6 +121,7 @@ pub fn add_programs(
                 Real {
                     group: Some(name.as_str().into()),
                     effects: effects.clone(),
+                    has_unique_records: group.unique,
                     restart_after: group.app.restart_after,
                     ..real(member, index + 1, command, &group.env)
                 },
@@ -234,6 +238,7 @@ impl Real {
             Duration::from_nanos(world.now().as_nanos())
         });
         wire.expect_group(self.group.clone(), self.effects.is_some());
+        wire.expect_unique_records(self.has_unique_records);
         let streams = Streams {
             wire,
             writers: Writers::default(),

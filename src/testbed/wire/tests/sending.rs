@@ -146,6 +146,29 @@ fn an_equal_record_after_a_slow_acknowledgement_may_be_a_resend() {
 }
 
 #[test]
+fn a_batch_is_retried_although_its_late_acknowledgement_arrived() {
+    for (timestamp, is_retry) in [(5, true), (6, false)] {
+        let mut app = Process::new();
+        app.is_librdkafka();
+        let sent = app.send(&["a"], 5, PLAIN);
+        app.wait(2);
+        app.produced(sent, None);
+        app.deliver(&["a"], timestamp, PLAIN);
+        let events = app.told();
+        assert_eq!(events.contains("try 2"), is_retry, "{events}");
+        assert_eq!(events.contains("uncertain"), !is_retry, "{events}");
+    }
+}
+
+#[test]
+fn equal_records_are_one_record_if_the_scenario_declares_them_unique() {
+    let mut app = Process::new();
+    app.wire.expect_unique_records(true);
+    app.send(&["a", "a", "b"], 5, PLAIN);
+    assert_eq!(app.told(), "sent app#0; sent app#0.2; sent app#1");
+}
+
+#[test]
 fn equal_records_that_waited_in_the_buffer_are_no_proven_resend() {
     let mut app = Process::new();
     app.send(&["a"], 5, PLAIN);
