@@ -3,10 +3,11 @@
 use indexmap::IndexMap;
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_plan::{
-    Action, End, Expectation, Guarantee, NodeRef, Plan, SeekTo, Span, TopicPlan, Trigger,
+    Action, End, Exemption, Expectation, Guarantee, NodeRef, Plan, SeekTo, Span, TopicPlan, Trigger,
 };
 use retrial_types::TopicPartition;
 
+use super::claims::except;
 use super::free_settings::{is_deleted, loses_records};
 use super::steps::at;
 
@@ -76,6 +77,8 @@ fn delete_share_offsets(plan: &mut Plan, group: String, end: u64, deletion: Acti
         }
     }
     rewind(plan, group, FAULTS_FROM - 2_500, deletion);
+    let claims = [Guarantee::ProcessedAtLeastOnce, Guarantee::LagDrains];
+    except(&mut plan.expectations, &claims, &[Exemption::LateShareStateDeletion]);
 }
 
 /// Takes from a topic the settings that were added to the `chosen` ones, and returns the action that sets them.

@@ -53,6 +53,8 @@ deposed-leader: is-a-share-group; b1 serves 0 committed; b2 serves 0 committed; 
     billing/1 is-told 0 accepted; b1 locks 0 billing/2 1 | b1 locks => b1 serves 0 committed; b1 locks
 offsets-removed: b1 accepts billing/1 orders-0@1; b1 forgets orders-0; b2 loads 1 billing/1
     | forgets orders-0 => forgets orders-1
+late-share-state-deletion: is-a-share-group; is-deleted-by-step-0; MEMBER; step 0; b1 admits billing/1-7 billing/1; STALL
+    | step 0 => step 0; wait 60000
 stale-commit: shop acks 0..1; shop ends; billing/1 boots; billing/1 joins 1 orders-0; b1 accepts billing/1 orders-0@1;
     b1 accepts billing/1 orders-0@0; STALL 1 | b1 accepts billing/1 orders-0@0 => wait 1
 static-leader-missed-partitions: is-static; b1 generation 1 billing/1=; c makes b1; MEMBER; b1 admits m billing/1;

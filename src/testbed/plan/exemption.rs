@@ -138,6 +138,8 @@ exemptions! {
     OffsetsRemoved { scope: "one group: the commits before the removal", source: "KIP-211; KIP-229; KIP-496" }
     /// A delayed OffsetCommit request overwrote a newer offset.
     StaleCommit { scope: "one partition of one group", source: "OffsetMetadataManager.commitOffset" }
+    /// A delayed or retried request to delete a share group's offsets arrived after a new member had initialised them again.
+    LateShareStateDeletion { scope: "a partition that a share group has not advanced since a minute after the deletion, if a member joined in that minute", source: "KIP-932: DeleteShareGroupState has no state epoch" }
     /// Partitions were added while the group's leader, a static member, was offline, and its return does not trigger a
     /// rebalance.
     StaticLeaderMissedPartitions { scope: "the added partitions of one group", source: "KIP-345; KIP-814" }

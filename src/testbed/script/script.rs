@@ -29,7 +29,7 @@ use retrial_types::{Offset, Timestamp, TopicPartition};
 /// Returns the history that the lines describe. `orders` has two partitions; `shop` and `till` send. `billing` has the
 /// members `billing/1` and `billing/2` and appends its effects. A line of its own changes that: `acks-1`, `upserts`, `produces` (to
 /// `refunds`), `reads-committed`, `keeps-a-minute` (`retention.ms`), `deletes-before-1` (an operator), `shares-an-instance-id`, `is-static`, `compacts-orders`, `is-a-program`, `hides-its-work`,
-/// `matches-once`, `is-eager`, `syncs-each-append`, `is-a-share-group` (with two deliveries at most), `has-sessions` (of 45 s),
+/// `is-deleted-by-step-0`, `matches-once`, `is-eager`, `syncs-each-append`, `is-a-share-group` (with two deliveries at most), `has-sessions` (of 45 s),
 /// `is-a-reader`, `has-effects`, `has-keys` (even and odd), `shop-is-a-program`, `on-apache-kafka`, `with-truncation` (or another historical behaviour). On the
 /// compacted topic the number of a record is its key, those of `eraser` are tombstones, and these stay for a minute.
 pub fn history_of(text: &str) -> History {
@@ -111,7 +111,7 @@ fn setup(text: &str) -> Setup {
         program: says(text, "is-a-program") || says(text, "hides-its-work"),
         shows_work: !says(text, "hides-its-work"),
         reader: says(text, "is-a-reader"),
-        deleted_by: Vec::new(),
+        deleted_by: says(text, "is-deleted-by-step-0").then_some(0).into_iter().collect(),
         reconfigured_by: Vec::new(),
         read_committed: says(text, "reads-committed"),
         matches_once: says(text, "matches-once"),
@@ -227,7 +227,7 @@ impl Script {
     fn step(&mut self, number: &str, caused: &[&str]) {
         let step = TrialEvent::Step { step: number.parse().unwrap(), say: None };
         self.cause = Some(self.recorder.record(self.at, &"trial".into(), None, step));
-        for line in caused.join(" ").split(';') {
+        for line in caused.join(" ").split_terminator(';') {
             self.line(&line.split_whitespace().collect::<Vec<_>>());
         }
         self.cause = None;

@@ -6,7 +6,7 @@
 use retrial_history::{
     ClientEvent, DecisionReason, Event, EventId, EventKind, Fate, GroupChange, LeaveReason,
     MachineEvent, NO_ANSWER, NodeName, Outcome, PROGRAM_FAILED, PositionReason, ProgramEvent,
-    TransactionChange,
+    TransactionChange, TrialEvent,
 };
 use retrial_model::{A_MINUTE, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, withdrawal};
 use retrial_plan::{Cause, Exemption, RecordAt};
@@ -39,8 +39,28 @@ pub(crate) fn of_lag(
             Exemption::ApplicationFailed,
         ),
         (is_at_deleted_topic(model, group, partition), Exemption::CommitOfDeletedTopic),
+        (may_have_lost_share_state(model, group, partition), Exemption::LateShareStateDeletion),
     ]));
     all
+}
+
+/// True if a member joined the share group while the deletion of its offsets could still be in flight, and the partition has
+/// not advanced since. The deletion then removes the new state, and the group coordinator never initialises it again.
+fn may_have_lost_share_state(model: &Model<'_>, group: &str, partition: &TopicPartition) -> bool {
+    let Some(setup) = model.history.setup.groups.get(group) else { return false };
+    let mut deletions = model.steps.iter().filter(|event| {
+        matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if setup.deleted_by.contains(step))
+    });
+    model.shares.contains_key(group)
+        && deletions.any(|deletion| {
+            let after = model.group(group).decisions.iter().filter(|it| it.id > deletion.id);
+            let mut changes =
+                after.filter_map(|it| Some((it.at - deletion.at < A_MINUTE, it.kind.group()?.1)));
+            changes.clone().any(|it| matches!(it, (true, GroupChange::MemberJoined { .. })))
+                && !changes.any(|it| {
+                    matches!(it, (false, GroupChange::ShareAdvanced { partition: own, .. }) if own == partition)
+                })
+        })
 }
 
 /// Returns the exemptions for a partition that no member of the group owns at the end.
