@@ -7,7 +7,6 @@ mod circles;
 mod exports;
 mod fence;
 mod handlers;
-mod paths;
 mod source;
 
 use source::Source;

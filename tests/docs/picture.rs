@@ -1,0 +1,27 @@
+//! Renders the picture in the README from the output of its first command.
+
+use anstyle_svg::{Term, WIN10_CONSOLE};
+
+use crate::generated::{check_file, without_wall_time};
+use crate::markdown::Page;
+use crate::session::Session;
+
+/// The heights of a full-screen terminal and of a default one, in lines.
+const FULL_SCREEN: usize = 50;
+const SMALL_SCREEN: usize = 24;
+
+#[test]
+fn the_picture_shows_the_first_command_on_one_screen() {
+    let readme = Page::read("README.md".as_ref());
+    let command = readme.blocks()[0].body.trim_end().to_owned();
+    let output = Session::new().run(&format!("export CLICOLOR_FORCE=1; {command}"), 0).unwrap();
+    assert!(output.lines().count() < FULL_SCREEN, "{output}");
+    for part in ["violated", "crashed", "--seed"] {
+        let mut visible = output.lines().rev().take(SMALL_SCREEN - 1);
+        assert!(visible.any(|line| line.contains(part)), "`{part}` is not visible:\n{output}");
+    }
+    let screen = format!("\x1b[1m$ {command}\x1b[0m\n{output}");
+    let svg = Term::new().palette(WIN10_CONSOLE).render_svg(&screen);
+    check_file("docs/images/finding.svg", &svg, without_wall_time)
+        .unwrap_or_else(|stale| panic!("{stale}"));
+}
