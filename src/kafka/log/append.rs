@@ -1,4 +1,4 @@
-//! Appending: which offsets batches get, and when a segment is rolled. `check.rs` says which of them a leader accepts.
+//! The append path: offset assignment and segment rolling. `check.rs` validates a batch before a leader appends it.
 
 use retrial_protocol::batch::{
     assign, check_crc, set_log_append_time, set_max_timestamp, starts_with_partial, stored_crc,
@@ -17,19 +17,20 @@ use crate::prelude::*;
 /// Largest buffer for assigning offsets that a log keeps between appends, in bytes.
 const SCRATCH_LIMIT: usize = 64 << 10;
 
-/// The batch's writer, which decides how closely the batch is checked.
+/// Origin of a batch, which determines how strictly it is validated (Kafka's `AppendOrigin`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum AppendOrigin {
-    /// A Produce request: everything is checked. A transactional batch needs a transaction that is open here.
+    /// A Produce request, which is fully validated. A transactional batch requires an ongoing transaction in this
+    /// partition.
     Client,
-    /// A Produce request whose transaction the coordinator has confirmed since [`Log::start_verification`].
+    /// A Produce request whose transaction the coordinator verified after [`Log::start_verification`].
     Verified(VerificationGuard),
-    /// The broker's own coordinator, whose batches have no sequence; also its markers.
+    /// A write by one of the broker's coordinators, or a transaction marker. These batches have no sequence numbers.
     Coordinator,
-    /// The group coordinator with the offsets of a transaction that was confirmed since [`Log::start_verification`].
+    /// A transactional offset commit by the group coordinator, verified after [`Log::start_verification`].
     VerifiedOffsets(VerificationGuard),
-    /// A marker of `transaction.version` 2: its epoch must be larger than that of the transaction's records (KIP-1228).
-    /// Otherwise it is late and could end the next transaction.
+    /// A marker under `transaction.version` 2: its epoch must be larger than that of the transaction's records
+    /// (KIP-1228). Otherwise it is late and could end the next transaction.
     MarkerV2,
 }
 
@@ -49,33 +50,39 @@ impl AppendOrigin {
 /// Whether a batch was new to the log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Outcome {
-    /// The batch is at the log's end now.
+    /// The batch was appended.
     Appended,
     /// The log already had the batch; nothing was written.
     Duplicate,
 }
 
-/// The place of a batch in the log.
+/// Result of an append: where the batch is in the log (Kafka's `LogAppendInfo`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct AppendInfo {
     pub first_offset: Offset,
     pub last_offset: Offset,
     /// The append time if `message.timestamp.type=LogAppendTime`, otherwise -1. For a duplicate, as in Kafka, the
-    /// timestamp of the batch it repeats.
+    /// timestamp of the original batch.
     pub log_append_time: Timestamp,
     pub log_start: Offset,
     pub bytes: usize,
     /// Checksum of the batch as stored; 0 for a duplicate.
     pub checksum: u32,
     pub outcome: Outcome,
-    /// True if the batch must be durable before it is acknowledged or read. `flush.messages` was reached by this
-    /// append, or by an earlier one that is not durable yet. For a duplicate this is about the batch it repeats.
+    /// True if the batch must be flushed before it is acknowledged or read, because this append or an earlier unflushed
+    /// one reached `flush.messages`. For a duplicate, this refers to the original batch.
     pub must_flush: bool,
 }
 
 impl Log {
-    /// Appends the batch, and gives it offsets and `leader_epoch`.
+    /// Assigns offsets and `leader_epoch` to the batch and appends it, unless it is a duplicate
+    /// (`UnifiedLog.appendAsLeader`).
+    ///
+    /// # Errors
+    ///
+    /// Fails if the producer's epoch, sequence or transaction state rules the batch out, or if the write fails. A
+    /// failed write poisons the log.
     pub fn append_as_leader(
         &mut self,
         checked: &CheckedBatch,
@@ -106,7 +113,7 @@ impl Log {
         batch.clear();
         batch.extend_from_slice(bytes);
         let info = self.append_assigned(&mut batch, *header, *marker, leader_epoch, now);
-        // Drops the memory of a rare large batch.
+        // Do not hold on to the memory of an unusually large batch.
         if batch.capacity() <= SCRATCH_LIMIT {
             self.scratch = batch;
         }
@@ -154,10 +161,16 @@ impl Log {
         })
     }
 
-    /// Appends batches as the leader has them, with their offsets and epochs. They must only be valid and continue this
-    /// log. Returns the range appended, or `None` if there was no batch.
+    /// Appends batches fetched from the leader, keeping their offsets and epochs (`UnifiedLog.appendAsFollower`).
+    /// Returns the first and last offset appended, or `None` if `records` has no complete batch.
     ///
-    /// If `flush.messages` is reached, they do not belong to the [`Log::acknowledged_end`] before they are synced.
+    /// If the append reaches `flush.messages`, [`Log::acknowledged_end`] does not include the batches until they are
+    /// synced.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a batch is corrupt or starts before the log end offset, if the batches exceed `segment.bytes`, or if
+    /// the write fails. Producer state is not validated.
     pub fn append_as_follower(
         &mut self,
         records: &[u8],
@@ -181,8 +194,9 @@ impl Log {
         Ok(Some((first, last)))
     }
 
-    /// Returns the base of the first fetched batch, if this log is empty and starts within it. DeleteRecords may put a leader's
-    /// log start there, and a follower then has to start at the base (KAFKA-6975).
+    /// Returns the base offset of the first fetched batch if this log is empty and starts inside that batch.
+    /// DeleteRecords can move a leader's log start offset into a batch, and the follower must then restart at the
+    /// batch's base offset (KAFKA-6975).
     pub fn base_before_start(&self, records: &[u8]) -> Option<Offset> {
         if self.start != self.end || starts_with_partial(records) {
             return None;
@@ -193,7 +207,7 @@ impl Log {
         (is_around && first.base_offset >= Offset(0)).then_some(first.base_offset)
     }
 
-    /// Adds a batch of the active segment to the producers' state, and to the index if it ends an aborted transaction.
+    /// Updates the producer state with an appended batch, and the transaction index if the batch aborts a transaction.
     fn update_producers(
         &mut self,
         header: &BatchHeader,
@@ -209,12 +223,12 @@ impl Log {
         })
     }
 
-    /// Writes whole batches at the end, into a new segment if needed.
+    /// Writes complete batches to the active segment, rolling it first if needed.
     fn write(&mut self, bytes: &[u8], appended: Appended, now: WallTime) -> Result<()> {
         let active = self.segments.last().expect("a log has an active segment");
         if active.should_roll(&self.config, bytes.len(), &appended, now) {
-            // A follower of a compacted log may skip offsets here. Kafka rolls at the first batch; a segment that begins where
-            // the previous one ends lets recovery tell such a gap from a lost write.
+            // A follower of a compacted log may skip offsets here. Kafka bases the new segment at the first batch.
+            // Basing it at the previous segment's end lets recovery distinguish such a gap from a lost write.
             let fits = appended.last - self.end <= i64::from(i32::MAX);
             self.roll_to(if fits { self.end } else { appended.first }, now)?;
         }
@@ -223,8 +237,8 @@ impl Log {
         Ok(())
     }
 
-    /// Begins a new segment at the end of the log. A producer snapshot at its base lets recovery begin there.
-    /// [`Log::due_flush`] soon flushes that snapshot and the old segment.
+    /// Rolls a new segment at the log end offset, and takes a producer snapshot there for recovery to start from. The
+    /// next [`Log::due_flush`] flushes the snapshot and the old segment.
     pub fn roll(&mut self, now: WallTime) -> Result<()> {
         let end = self.end;
         self.changing(|log| log.roll_to(end, now))

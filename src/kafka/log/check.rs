@@ -1,7 +1,7 @@
-//! Checking a batch before it is appended.
+//! Validation of a batch before it is appended.
 //!
-//! The largest part of an append is to unpack the records and to read each of them. A few bytes can unpack to many, so
-//! this needs no log: nobody waits for it who uses the log meanwhile.
+//! Decompressing and reading every record is the most expensive part of an append, and a small batch can decompress to
+//! a very large one. Validation therefore needs no access to the log, and does not block its other users.
 
 use retrial_protocol::batch::{
     Compression, TimestampType, check_crc, recompress, starts_with_partial,
@@ -14,27 +14,27 @@ use super::{
 };
 use crate::prelude::*;
 
-/// The unpacked bytes that are checked in a fraction of a millisecond.
+/// Decompressed size, in bytes, that can be validated in a fraction of a millisecond.
 const FEW_BYTES: usize = 64 << 10;
 
-/// The refused records that are told, of a batch that may have millions.
+/// Maximum number of rejected records reported for one batch, which may have millions.
 const MOST_REFUSED: usize = 10_000;
 
-/// A valid batch for the log of one topic.
+/// A batch that has been validated against a topic's configuration.
 pub struct CheckedBatch {
-    /// With the largest timestamp of its records.
+    /// `max_timestamp` is recomputed from the records.
     pub(super) header: BatchHeader,
-    /// The batch alone, compressed as the topic asks for.
+    /// The encoded batch, compressed according to `compression.type`.
     pub(super) bytes: Bytes,
     pub(super) marker: Option<EndTransactionMarker>,
     pub(super) origin: AppendOrigin,
 }
 
 impl CheckedBatch {
-    /// Checks the single batch in `records` as `ProduceRequest.validateRecords`,
+    /// Validates the single batch in `records` as `ProduceRequest.validateRecords`,
     /// `UnifiedLog.analyzeAndValidateRecords` and `LogValidator` do.
     ///
-    /// A client's batch is read to its last record. The broker's own coordinator is trusted.
+    /// Every record of a client's batch is read. Batches from the broker's own coordinators are trusted.
     pub fn new(
         records: &Bytes,
         origin: AppendOrigin,
@@ -44,17 +44,18 @@ impl CheckedBatch {
         Checker { origin, config, now, most: None }.check(records)
     }
 
-    /// Returns the header, without the offset that the batch gets.
+    /// Returns the batch header. Its base offset has not been assigned yet.
     pub fn header(&self) -> &BatchHeader {
         &self.header
     }
 
-    /// Returns the end of a transaction that the batch brings, if it is a marker.
+    /// Returns the transaction marker, if the batch is one.
     pub fn marker(&self) -> Option<EndTransactionMarker> {
         self.marker
     }
 
-    /// Checks the batch if that takes little time, as it nearly always does; `None` if it has many bytes to unpack.
+    /// Validates the batch if that is cheap, as it nearly always is. Returns `None` if it decompresses to more than 64
+    /// KiB.
     pub fn if_quick(
         records: &Bytes,
         origin: AppendOrigin,
@@ -68,12 +69,12 @@ impl CheckedBatch {
     }
 }
 
-/// One check, and what it depends on.
+/// The inputs of one validation.
 struct Checker<'a> {
     origin: AppendOrigin,
     config: &'a TopicConfig,
     now: WallTime,
-    /// The bytes to which the records may unpack, if not the usual ones.
+    /// Limit on the decompressed size in bytes; `None` for the default limit.
     most: Option<usize>,
 }
 
@@ -126,8 +127,8 @@ impl Checker<'_> {
         Ok(())
     }
 
-    /// Reads every record of a client's batch, as `LogValidator` does. A batch that consumers cannot read would block
-    /// them for good. Returns the largest timestamp.
+    /// Reads every record of a client's batch, as `LogValidator` does, because an unreadable batch would block
+    /// consumers permanently. Returns the largest timestamp.
     fn check_records(&self, header: &BatchHeader, bytes: &Bytes) -> Result<Timestamp, AppendError> {
         let batch = Batch { header: *header, bytes: bytes.clone() };
         let records = match self.most {
@@ -141,7 +142,7 @@ impl Checker<'_> {
         for (index, record) in (0..).zip(records.map_err(AppendError::Unreadable)?) {
             let record = record.map_err(|error| invalid(error.to_string()))?;
             if record.offset != header.base_offset + i64::from(index) {
-                // Kafka takes these if the batch is not compressed, and consumers then see an offset twice.
+                // Kafka accepts this in an uncompressed batch, and consumers then see an offset twice.
                 let reason = "its offset is not the next one";
                 return Err(AppendError::Unreadable(BatchError::BadRecord { index, reason }));
             }
@@ -165,7 +166,7 @@ impl Checker<'_> {
         }
     }
 
-    /// `LogValidator.validateTimestamp`: says what is wrong with a producer's timestamp.
+    /// Returns an error message if a producer's timestamp is out of range (`LogValidator.validateTimestamp`).
     fn far_timestamp(&self, at: Timestamp) -> Option<String> {
         let Checker { config, now, .. } = self;
         let ahead = i128::from(at.0) - i128::from(now.0);
@@ -175,7 +176,8 @@ impl Checker<'_> {
             .then(|| format!("timestamp {at} is too far from the broker's time {}", now.0))
     }
 
-    /// Returns the codec of `compression.type`, if the batch has another. Markers stay as they are (`LogValidator`).
+    /// Returns the codec of `compression.type` if it differs from the batch's. Markers are never recompressed
+    /// (`LogValidator`).
     fn other_compression(&self, header: &BatchHeader) -> Option<Compression> {
         if header.attributes.is_control() {
             return None;
@@ -188,7 +190,7 @@ impl Checker<'_> {
         (header.attributes.compression() != Ok(target)).then_some(target)
     }
 
-    /// Compresses the batch with `codec`; fails if it has become too large.
+    /// Recompresses the batch with `codec`. Fails if the result exceeds the size limits.
     fn recompressed(
         &self,
         header: BatchHeader,
@@ -206,7 +208,7 @@ fn invalid(reason: impl Into<String>) -> AppendError {
     AppendError::InvalidRecord(reason.into())
 }
 
-/// Maps an old format to an invalid record, as Kafka does, and other damage to a corrupt message.
+/// Maps an old message format to `INVALID_RECORD`, as Kafka does, and any other error to `CORRUPT_MESSAGE`.
 fn batch_error(error: BatchError) -> AppendError {
     match error {
         BatchError::UnsupportedMagic(_) => AppendError::InvalidRecord(error.to_string()),

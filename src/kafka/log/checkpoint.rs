@@ -1,6 +1,6 @@
 //! Small text files that are replaced as a whole: offset checkpoints, leader epochs, partition metadata.
 //!
-//! A checkpoint is a version, a count, and one entry a line (`CheckpointFile`). To replace one, the log writes
+//! A checkpoint is a version, a count, and one entry per line (`CheckpointFile`). To replace one, the log writes
 //! `NAME.tmp`, syncs it, renames it to `NAME` and syncs the directory. A crash at any time leaves either the old or the
 //! new file, complete.
 
@@ -10,16 +10,16 @@ use retrial_env::{Disk, OpenMode};
 use retrial_types::{Offset, SortedMap, TopicPartition};
 use uuid::Uuid;
 
-/// The only version of either kind of checkpoint.
+/// Format version of both offset and leader epoch checkpoints.
 const VERSION: i32 = 0;
 
-/// The reason why a checkpoint file cannot be used.
+/// Failure to load a checkpoint file.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum CheckpointError {
     #[error("failed to read {path}: {source}")]
     Io { path: String, source: io::Error },
-    /// Kafka does not start a log directory with such a file.
+    /// Kafka fails to load a log directory that contains such a file.
     #[error("{path} is malformed: {reason}")]
     Malformed { path: String, reason: String },
 }
@@ -123,13 +123,13 @@ pub async fn store_partition_metadata(disk: &dyn Disk, dir: &str, topic: Uuid) -
     write_atomically(disk, &format!("{dir}/partition.metadata"), text.as_bytes()).await
 }
 
-/// The durable part of a replaced file after [`replace`].
+/// How much of the new file [`replace`] makes durable.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Durable {
     /// Neither contents nor name. After a power loss the name may refer to the old file, the new one, or one that is
     /// empty or full of zeros.
     Nothing,
-    /// The contents: the name refers to the old file or to the new one.
+    /// The contents only: after a power loss the name refers to either the old or the new file.
     Contents,
     ContentsAndName,
 }
@@ -189,11 +189,11 @@ pub(super) fn read_file(disk: &dyn Disk, path: &str) -> io::Result<Vec<u8>> {
 
 const BASE64_URL: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-/// Encodes an id as Kafka does: base64 for URLs, without padding, 16 bytes in 22 letters.
+/// Encodes an id as Kafka's `Uuid.toString` does: 22 characters of URL-safe base64, without padding.
 pub fn id_to_text(id: Uuid) -> String {
     let bits = id.as_u128();
     let mut text = String::with_capacity(22);
-    // 21 letters of six bits, then the last two bits followed by four zeros.
+    // 21 characters of six bits, then the last two bits followed by four zeros.
     for index in 0..21 {
         let six = (bits >> (122 - 6 * index)) as usize & 63;
         text.push(char::from(BASE64_URL[six]));
@@ -203,7 +203,7 @@ pub fn id_to_text(id: Uuid) -> String {
     text
 }
 
-/// Parses an id, or returns `None` if the text is not one.
+/// Parses the output of [`id_to_text`]; `None` if the text is not a valid id.
 pub fn id_from_text(text: &str) -> Option<Uuid> {
     if text.len() != 22 {
         return None;
@@ -239,7 +239,7 @@ mod tests {
 
     #[test]
     fn ids_are_written_as_kafka_does() {
-        // `Uuid.METADATA_TOPIC_ID` and a value that uses every kind of letter.
+        // `Uuid.METADATA_TOPIC_ID` and a value that uses every character class.
         assert_eq!(id_to_text(Uuid::from_u128(1)), "AAAAAAAAAAAAAAAAAAAAAQ");
         for bits in [0, 1, u128::MAX, 0x0123_4567_89ab_cdef_fedc_ba98_7654_3210] {
             let id = Uuid::from_u128(bits);

@@ -1,15 +1,15 @@
-//! Leader epochs and the offset at which each began to write: `LeaderEpochFileCache`.
+//! The start offset of each leader epoch: Kafka's `LeaderEpochFileCache` (KIP-101).
 //!
-//! A flush replaces the file, not each change. Every batch carries its epoch, so recovery finds the epochs past the
-//! recovery point again. A flush stores the file before that point moves. Departure from Kafka: if such a batch and the
-//! file disagree about an epoch, the batch is right ([`LeaderEpochs::found`]).
+//! The checkpoint file is rewritten by a flush, before the recovery point moves, and not on every change. Every batch
+//! carries its epoch, so recovery can rebuild the entries after the recovery point. Departure from Kafka: if such a
+//! batch and the file disagree about an epoch, the batch wins ([`LeaderEpochs::found`]).
 
 use super::checkpoint::{self, CheckpointError};
 use crate::prelude::*;
 
 pub(super) const FILE_NAME: &str = "leader-epoch-checkpoint";
 
-/// An offset after all others.
+/// A sentinel greater than any real offset.
 const NOWHERE: Offset = Offset(i64::MAX);
 
 /// An epoch and the first offset written (or to be written) under it.
@@ -28,13 +28,14 @@ pub(super) enum Change {
     Renewed,
 }
 
-/// Epochs and start offsets, both strictly rising: an epoch that wrote nothing goes when the next one begins.
+/// Epochs and their start offsets, both strictly increasing. An epoch without records is dropped when the next one
+/// begins.
 #[derive(Debug, Default)]
 pub(super) struct LeaderEpochs {
     entries: SortedMap<LeaderEpoch, Offset>,
-    /// How the entries differ from the last text taken, and from which offset on.
+    /// Changes since the last [`LeaderEpochs::take_dirty`], and the lowest offset they affect.
     changed: Option<(Change, Offset)>,
-    /// How that text differs from the file, while it is being written.
+    /// The same for the changes that are being written to the file.
     writing: Option<(Change, Offset)>,
 }
 
@@ -83,9 +84,9 @@ impl LeaderEpochs {
         self.changed(Change::Renewed, from);
     }
 
-    /// Records the epoch of a batch that recovery finds, and removes entries that claim its offset for a later epoch.
+    /// Records the epoch of a batch found during recovery, and removes entries that claim its offset for a later epoch.
     /// Such an entry is stale: a power loss undid the truncation before it, or the file was not written after the entry
-    /// was removed. Kafka trusts the file, so a follower does not see where its log diverges from the leader's.
+    /// was removed. Kafka trusts the file, so a follower cannot detect where its log diverges from the leader's.
     pub(crate) fn found(&mut self, epoch: LeaderEpoch, offset: Offset) {
         let is_known = self.entries.get(&epoch).is_some_and(|start| *start <= offset);
         let later = self.entries.range(next_of(epoch)..).next();
@@ -153,8 +154,8 @@ impl LeaderEpochs {
         }
     }
 
-    /// Returns where `epoch` ended in a log that ends at `end`, as OffsetForLeaderEpoch answers. The answer is the
-    /// largest epoch not above `epoch`, and the start of the next. -1 means no epoch.
+    /// Returns the OffsetForLeaderEpoch result for `epoch` in a log that ends at `end`: the largest epoch not above
+    /// `epoch`, and the start offset of the next one. Returns `None` for epoch -1 (undefined).
     pub(crate) fn end_offset_for(
         &self,
         epoch: LeaderEpoch,
@@ -179,7 +180,7 @@ impl LeaderEpochs {
         self.changed.is_some()
     }
 
-    /// Returns the offset up to which the file is correct. Recovery finds the other epochs in the batches behind it.
+    /// Returns the offset up to which the file is correct. Recovery rebuilds later entries from the batches.
     pub(crate) fn written_upto(&self) -> Offset {
         let unwritten = self.changed.into_iter().chain(self.writing);
         unwritten.map(|(_, from)| from).min().unwrap_or(NOWHERE)
@@ -190,20 +191,20 @@ impl LeaderEpochs {
         self.changed.is_none() && self.writing.is_none()
     }
 
-    /// Notes that the last text taken is in the file.
+    /// Records that the contents from [`LeaderEpochs::take_dirty`] were written.
     pub(crate) fn written(&mut self) {
         self.writing = None;
     }
 
-    /// Notes that the last text taken is no longer being written.
+    /// Records that the write was abandoned, which makes its changes dirty again.
     pub(crate) fn given_up(&mut self) {
         if let Some((change, from)) = self.writing.take() {
             self.changed(change, from);
         }
     }
 
-    /// Returns the file's text and how it changed, if it changed since the last call. Call [`LeaderEpochs::written`] or
-    /// [`LeaderEpochs::given_up`] for that text before taking the next.
+    /// Returns the new file contents and the kind of change, if anything changed since the last call. Report the
+    /// outcome with [`LeaderEpochs::written`] or [`LeaderEpochs::given_up`] before calling this again.
     pub(crate) fn take_dirty(&mut self) -> Option<(String, Change)> {
         self.writing = Some(self.changed.take()?);
         let (change, _) = self.writing?;

@@ -1,4 +1,4 @@
-//! Errors of a log, one variant per reaction of the caller, with Kafka's code for each.
+//! Log errors. There is one variant for each way the caller reacts, documented with its Kafka error code.
 
 use crate::prelude::*;
 
@@ -18,22 +18,22 @@ pub enum LogError {
 }
 
 impl LogError {
-    /// Returns an argument for `map_err`, from the action that failed and the file's path.
+    /// Returns a closure for `map_err` that adds the failed action and the file's path.
     pub(super) fn io(action: &'static str, path: &str) -> impl FnOnce(io::Error) -> LogError {
         move |source| LogError::Io { action, path: path.into(), source }
     }
 }
 
-/// A record that a leader refuses.
+/// A record that failed validation, as listed in a Produce response (KIP-467).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RecordError {
-    /// Its place in the batch, from 0.
+    /// Its zero-based index in the batch.
     pub index: i32,
-    /// The text for the producer.
+    /// The error message for the producer.
     pub reason: String,
 }
 
-/// The reason why a batch was not appended, with Kafka's error code.
+/// Why a batch was not appended. Each variant names its Kafka error code.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum AppendError {
@@ -46,7 +46,7 @@ pub enum AppendError {
     /// `RECORD_LIST_TOO_LARGE` (18).
     #[error("batch of {size} bytes exceeds segment.bytes = {max}")]
     LargerThanSegment { size: usize, max: u32 },
-    /// `UNKNOWN_SERVER_ERROR` (-1): Kafka's reader of the payload throws.
+    /// `UNKNOWN_SERVER_ERROR` (-1), because Kafka throws an unmapped exception while reading the records.
     #[error("the records cannot be read: {0}")]
     Unreadable(BatchError),
     /// `INVALID_TIMESTAMP` (32).
@@ -70,7 +70,7 @@ pub enum AppendError {
     /// `INVALID_RECORD` (87).
     #[error("{0}")]
     InvalidRecord(String),
-    /// Only for a follower: the leader's records do not continue this log.
+    /// Followers only: the fetched records start before the log end offset.
     #[error("records start at offset {got}, the log ends at {end}")]
     UnexpectedOffset { got: Offset, end: Offset },
     /// `KAFKA_STORAGE_ERROR` (56).
@@ -78,7 +78,7 @@ pub enum AppendError {
     Log(#[from] LogError),
 }
 
-/// The reason why a read failed.
+/// Why a read failed.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum ReadError {

@@ -1,10 +1,10 @@
-//! Making the log durable, split so that the log is not held while the disk works.
+//! Flushing. A flush is split into begin, sync and done, so that the log is not locked during disk I/O.
 //!
 //! As in Kafka, an append alone is not durable: `flush.messages` and `flush.ms` are unlimited by default. A rolled
 //! segment and its producer snapshot are flushed soon after the roll.
 //!
-//! `flush.messages` counts in every replica. A leader answers a batch, and a follower fetches the next one, once the
-//! records are synced: both look at [`Log::acknowledged_end`].
+//! `flush.messages` applies to every replica. A leader acknowledges a batch, and a follower fetches the next one, only
+//! once the records are synced. Both check [`Log::acknowledged_end`].
 
 use std::sync::{
     Weak,
@@ -23,33 +23,33 @@ use super::{
 };
 use crate::prelude::*;
 
-/// State of the log that is not durable yet; each segment also marks its own dirty files.
+/// Tracks what is not durable yet. Each segment also tracks its own dirty files.
 pub(super) struct FlushState {
     /// All records before it are durable.
     recovery_point: Offset,
     last_flush: Instant,
     /// End of the last append that `flush.messages` requires to be synced.
     asked: Offset,
-    /// Segments below this base wait for their flush.
+    /// Segments below this base offset have been rolled but not flushed.
     rolled: Option<Offset>,
     snapshots: Vec<DirtyFile>,
     /// Files were created, renamed or removed.
     directory_changed: bool,
-    /// The directory itself may be new, to this process or to one that was killed. Kafka leaves this to the file
-    /// system's journal.
+    /// The directory's own entry may not be durable: this process, or an earlier one that was killed, may have just
+    /// created it. Kafka relies on the file system's journal for this.
     directory_may_be_new: bool,
     /// Counts truncations: a flush begun before one does not cover records written after it.
     truncations: u64,
     /// Number of truncations that the stored recovery point accounts for.
     truncations_stored: u64,
-    /// Flushes begun and not done. Their files are not durable yet, so a later flush syncs them too.
+    /// Flushes in progress. Their files are not durable yet, so a later flush syncs them too.
     in_flight: SortedMap<u64, Work>,
     next_id: u64,
     /// Set while a flush replaces `leader-epoch-checkpoint`; two at a time would undo each other.
     epochs_in_flight: Weak<UnderWay>,
     /// All records before it are synced, but `leader-epoch-checkpoint` may still lack some of their epochs.
     synced: Offset,
-    /// True if nothing may be written any more, not even by flushes under way.
+    /// Once set, nothing may be written, not even by flushes in progress.
     abandoned: Arc<AtomicBool>,
 }
 
@@ -146,7 +146,7 @@ impl FlushState {
     }
 }
 
-/// Returns what a flush makes durable of new and renamed files.
+/// Returns how durable a flush makes new and renamed files.
 fn directory_durable(policy: LogPolicy) -> Durable {
     match policy.segment_dir_fsync {
         SegmentDirFsync::On => Durable::ContentsAndName,
@@ -154,7 +154,7 @@ fn directory_durable(policy: LogPolicy) -> Durable {
     }
 }
 
-/// Returns what a flush makes durable of `leader-epoch-checkpoint`, given why it is replaced.
+/// Returns how durable a flush makes `leader-epoch-checkpoint` after this kind of change.
 fn epochs_durable(policy: LogPolicy, change: Change) -> Durable {
     match (policy.epoch_checkpoint_fsync, change) {
         (EpochCheckpointFsync::Off, Change::Cut) => Durable::Nothing,
@@ -162,15 +162,15 @@ fn epochs_durable(policy: LogPolicy, change: Change) -> Durable {
     }
 }
 
-/// Exists as long as the flush.
+/// A token that is dropped with its flush, even if the flush is cancelled.
 struct UnderWay;
 
-/// The number of one truncation of a log.
+/// Sequence number of a truncation of a log.
 #[derive(Clone, Copy, Debug)]
 pub struct Truncation(u64);
 
-/// A flush under way. Call [`PendingFlush::sync`] without holding the log, then [`Log::flush_done`] with the result.
-/// Several may be under way at a time.
+/// A flush in progress. Call [`PendingFlush::sync`] without holding the log, then [`Log::flush_done`] with the result.
+/// Several flushes may be in progress at once.
 #[must_use]
 pub struct PendingFlush {
     id: u64,
@@ -193,7 +193,7 @@ impl PendingFlush {
             file.sync().await.map_err(LogError::io("sync", path))?;
         }
         let (late, early) = match &self.epochs {
-            // If replaced earlier, its name would become durable when the directory is synced for the segments.
+            // Replace it last, or the directory sync for the segments would make its name durable too.
             Some((text, durable @ Durable::Nothing, _)) => (Some((text, *durable)), None),
             Some((text, durable, _)) => (None, Some((text, *durable))),
             None => (None, None),
@@ -235,14 +235,14 @@ impl Log {
         self.policy.truncation_fsync == TruncationFsync::On
     }
 
-    /// Returns the newest truncation whose recovery point is not stored yet: the next start would trust the truncated
-    /// part.
+    /// Returns the latest truncation if the recovery point has not been checkpointed since. Until it is, a restart
+    /// would trust the truncated range.
     pub fn unstored_truncation(&self) -> Option<Truncation> {
         let FlushState { truncations, truncations_stored, .. } = self.flush;
         (truncations > truncations_stored).then_some(Truncation(truncations))
     }
 
-    /// Notes that the recovery point was stored after this truncation.
+    /// Records that the recovery point was checkpointed after this truncation.
     pub fn truncation_stored(&mut self, Truncation(number): Truncation) {
         self.flush.truncations_stored = self.flush.truncations_stored.max(number);
     }
@@ -252,7 +252,7 @@ impl Log {
         self.flush.recovery_point == self.end && self.epochs.is_written()
     }
 
-    /// True if a flush is due for which nobody waits: after a roll, or for changed epochs.
+    /// True if a background flush is due: after a roll, or because the leader epochs changed.
     pub fn needs_flush(&self) -> bool {
         let epochs = self.epochs.is_dirty() && self.flush.epochs_in_flight.strong_count() == 0;
         (self.flush.rolled.is_some() || epochs) && !self.poisoned
@@ -260,7 +260,7 @@ impl Log {
 
     /// True if `flush.ms` has passed since the last flush, and there is something to flush.
     ///
-    /// Kafka looks at this only every `log.flush.scheduler.interval.ms`, which is never by default
+    /// Kafka checks this only every `log.flush.scheduler.interval.ms`, which is never by default
     /// (`LogManager.flushDirtyLogs`).
     pub fn has_waited_for_flush(&self, now: Instant) -> bool {
         let Some(interval) = self.config.flush_interval else { return false };
@@ -269,7 +269,7 @@ impl Log {
             && !self.poisoned
     }
 
-    /// True if `flush.messages` asks for a flush when all records before `durable` are durable.
+    /// True if the records from `durable` to the log end offset reach `flush.messages`.
     pub(super) fn flush_messages_reached(&self, durable: Offset) -> bool {
         let limit =
             self.config.flush_messages.map(|limit| i64::try_from(limit).unwrap_or(i64::MAX));
@@ -279,8 +279,8 @@ impl Log {
     /// True if the last append must be durable before it is acknowledged or read.
     ///
     /// In Kafka an append syncs under the log's lock, and the next append waits for that lock. So the high watermark
-    /// never passes records whose sync is under way. Here the log is not held while the disk works; records appended
-    /// behind such records are synced along with them.
+    /// never passes records whose sync is in progress. Here the log is not held during disk I/O, so records appended in
+    /// the meantime must wait for a sync too.
     pub(super) fn must_flush_append(&mut self) -> bool {
         if self.flush_messages_reached(self.flush.begun()) {
             self.flush.asked = self.end;
@@ -300,18 +300,18 @@ impl Log {
         if asked > recovery_point { recovery_point } else { self.end }
     }
 
-    /// Returns the flush of rolled segments and new epochs, if it is due.
+    /// Begins a flush of rolled segments and new leader epochs, if one is due.
     pub fn due_flush(&mut self) -> Option<PendingFlush> {
         // If only epochs are to be stored, no segment is synced.
         self.needs_flush().then(|| self.flush_upto(self.flush.rolled.unwrap_or_default()))
     }
 
-    /// Begins to make all records durable.
+    /// Begins a flush of the whole log.
     pub fn begin_flush(&mut self) -> PendingFlush {
         self.flush_upto(self.end)
     }
 
-    /// Begins to make the records before `upto` durable.
+    /// Begins a flush of the records before `upto`.
     fn flush_upto(&mut self, upto: Offset) -> PendingFlush {
         let mut files = std::mem::take(&mut self.flush.snapshots);
         for segment in self.segments.iter_mut().filter(|segment| segment.base <= upto) {
@@ -362,7 +362,7 @@ impl Log {
         self.flush.synced
     }
 
-    /// Ends a flush: moves the recovery point, or poisons the log.
+    /// Completes a flush: advances the recovery point on success, and poisons the log on failure.
     pub fn flush_done(
         &mut self,
         pending: PendingFlush,

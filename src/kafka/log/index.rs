@@ -16,7 +16,7 @@ pub(super) trait Entry: Copy {
 
     fn encode(self, out: &mut [u8]);
     fn decode(bytes: &[u8]) -> Self;
-    /// Returns its offset, less the segment's base offset.
+    /// Returns its offset relative to the segment's base offset.
     fn relative(self) -> u32;
     /// True if the entry may come right after `previous`.
     fn follows(self, previous: Self) -> bool;
@@ -106,7 +106,7 @@ impl<E: Entry> Index<E> {
         (self.entries.len() * E::SIZE) as u64
     }
 
-    /// Takes the path of the renamed file.
+    /// Updates the path after the file was renamed.
     pub(super) fn set_path(&mut self, path: String) {
         self.path = path;
     }
@@ -223,7 +223,7 @@ impl TimeIndex {
         last.map_or((Timestamp::NONE, self.base), |&entry| self.point(entry))
     }
 
-    /// True if only the slot is left for the entry that closing the segment adds.
+    /// True if only one slot is left, which is reserved for the entry added when the segment is sealed.
     pub(crate) fn is_full(&self) -> bool {
         self.entries.len() + 1 >= self.capacity
     }

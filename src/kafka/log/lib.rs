@@ -1,11 +1,27 @@
-//! One partition's log on a disk: segments, indexes, leader epochs, producer state, recovery.
+//! The on-disk log of one partition: segments, indexes, leader epochs, producer state and recovery.
 //!
-//! File formats and names are Kafka's, so either side can read what the other wrote. A log is a plain value without
-//! tasks, locks or clocks. The broker calls it, passes the time, and performs its syncs ([`PendingFlush`]) without
-//! holding it. Appends go to the page cache and are durable only after a flush, as in Kafka, whose durability comes
-//! from replication.
+//! File formats and names are Kafka's, so either implementation can read the other's files. A log is a plain value
+//! without tasks, locks or clocks. The broker passes in the time, and performs the syncs ([`PendingFlush`]) without
+//! holding the log. As in Kafka, appends go to the page cache and are durable only after a flush: durability comes from
+//! replication.
 //!
-//! Read [`Log`] first. `loader.rs` is recovery, `producers.rs` idempotence and transactions, `clean/` compaction.
+//! Start with [`Log`], the counterpart of Kafka's `UnifiedLog`.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `partition_log` | [`Log`]: its state, accessors and invariants |
+//! | `check`, `append` | batch validation; offset assignment and segment rolling |
+//! | `read` | reads by offset and lookups by timestamp |
+//! | `flush` | syncs and the recovery point |
+//! | `truncate`, `retention`, `clean` | truncation; deletion by time and size; compaction |
+//! | `loader` | opening a log, and crash recovery |
+//! | `segment`, `scan` | one segment; iteration over its batches |
+//! | `index`, `transaction_index` | the offset, time and aborted-transaction indexes |
+//! | `epochs`, `checkpoint` | the leader epoch cache; checkpoint files |
+//! | `producers`, `snapshot` | producer state for idempotence, and its snapshot files |
+//! | `transactions`, `verification` | the last stable offset; transaction verification (KIP-890) |
+//! | `policy` | switches that reproduce other Kafka releases |
+//! | `error` | errors, with their Kafka error codes |
 
 mod append;
 mod check;

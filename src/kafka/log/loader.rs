@@ -1,12 +1,12 @@
-//! Opening a log: loading valid files, recovering files that a crash may have torn. After `LogLoader`.
+//! Opening a log, and recovering files that a crash may have torn. Modelled on Kafka's `LogLoader`.
 //!
-//! Data before the recovery point was synced and is trusted, as are the snapshots up to the segment that holds it. From
-//! that segment on every batch is checked. The log is truncated at the first invalid batch, and later segments are
-//! removed.
+//! Data before the recovery point was synced and is trusted, as are the snapshots up to the segment that contains it.
+//! From that segment on, every batch is validated. The log is truncated at the first invalid batch, and later segments
+//! are removed.
 //!
-//! Producers are replayed from the snapshot one segment further back than needed. A snapshot keeps one batch of each
-//! producer. Kafka starts from the newest snapshot and so no longer recognises the four batches before that one. Here a
-//! restart keeps the window of five, as far as the last two segments reach.
+//! Producer state is replayed from one segment further back than strictly needed, because a snapshot keeps only one
+//! batch per producer. Kafka starts from the latest snapshot, and so no longer detects duplicates of the four batches
+//! before that one. Here the window of five survives a restart, provided that it lies within the last two segments.
 
 use super::{
     checkpoint::CheckpointError,
@@ -21,7 +21,7 @@ use super::{
 };
 use crate::prelude::*;
 
-/// Report of opening a log.
+/// What [`Log::open`] had to recover.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[allow(missing_docs)]
 pub struct Recovery {
@@ -30,20 +30,24 @@ pub struct Recovery {
     pub batches_scanned: u64,
     /// Set if the log did not end in a valid batch.
     pub cut: Option<Cut>,
-    /// Segments removed behind the truncation, or because the log's start is beyond its end.
+    /// Segments removed after the truncation point, or because the log start offset was past the log end offset.
     pub segments_deleted: usize,
-    /// True if batches before the recovery point were damaged, so that all segments were checked. Kafka refuses to load
+    /// True if batches before the recovery point were damaged, so that all segments were checked. Kafka fails to load
     /// such a log.
     pub trust_was_misplaced: bool,
     /// Segments whose indexes were missing or corrupt.
     pub indexes_rebuilt: usize,
     pub producers_loaded: usize,
-    /// The snapshot that producers were loaded from.
+    /// Offset of the snapshot from which producer state was loaded.
     pub snapshot: Option<Offset>,
 }
 
 impl Log {
-    /// Opens the log in `dir`, or creates one there.
+    /// Opens and recovers the log in `dir`, or creates one there.
+    ///
+    /// # Errors
+    ///
+    /// Fails on I/O errors. Torn or corrupt batches are truncated and reported in [`Recovery`].
     pub async fn open(
         disk: Arc<dyn Disk>,
         dir: &str,
@@ -87,7 +91,7 @@ impl Log {
         let bases = log.without_deleted(files.bases)?;
         let unsound = log.load_segments(&bases, options.wall_time)?;
         match log.recover(&unsound, options, log.first_to_check(options), &mut recovery) {
-            // Data before the recovery point is damaged: the disk lied or a sector went bad.
+            // Data before the recovery point is corrupt: the disk lost a synced write, or a sector went bad.
             Err(LogError::Corrupt { .. }) => {
                 recovery = Recovery { trust_was_misplaced: true, ..Recovery::default() };
                 log.recover(&unsound, options, 0, &mut recovery)?;
@@ -99,7 +103,7 @@ impl Log {
     }
 
     /// Removes the segments below the log's start. A power loss may have undone only some of their deletions, and
-    /// recovery would take the gap for the end of a torn log.
+    /// recovery would mistake the gap for the end of a torn log.
     fn without_deleted(&mut self, bases: Vec<Offset>) -> Result<Vec<Offset>> {
         let kept = bases.partition_point(|&base| base <= self.start).saturating_sub(1);
         let (gone, kept) = bases.split_at(kept);
@@ -135,7 +139,7 @@ impl Log {
             Shutdown::Clean => self.segments.len(),
             Shutdown::Unclean => self.slot_of(options.recovery_point),
         };
-        // The index of aborted transactions follows from the batches and from the producers' state before them.
+        // Rebuilding a transaction index requires replaying the batches and the producer state from that segment on.
         let unindexed = self.segments.iter().position(|segment| segment.aborted.is_corrupt());
         unindexed.map_or(unclean, |slot| slot.min(unclean))
     }
@@ -170,11 +174,12 @@ impl Log {
         Ok(())
     }
 
-    /// Checks the segments from `first` on; producers have been replayed up to there.
+    /// Validates the segments from `first` on. Producer state has been replayed up to there.
     ///
-    /// A power loss may take the end of one segment and leave the next. Kafka keeps both and the gap between them, at
-    /// which a consumer may wait for ever, and replicas differ. Here the segments after a gap are removed. In a compacted log
-    /// too each segment ends where the next begins, except in logs that Kafka has cleaned: there a gap that was `durable` stays.
+    /// A power loss may drop the tail of one segment but keep the next. Kafka keeps both with the gap between them,
+    /// where a consumer may stall indefinitely and replicas diverge. Here the segments after a gap are removed.
+    /// Compacted logs have no gaps between segments either, unless Apache Kafka cleaned them, so for these a gap at or
+    /// before `durable` is kept.
     fn check_segments(
         &mut self,
         first: usize,
@@ -238,7 +243,7 @@ impl Log {
         let first = self.segments[0].base;
         self.producers.remove_snapshots(self.disk.as_ref(), |offset| offset > upto)?;
         let snapshot = self.producers.reload(self.disk.as_ref(), back, first, now)?;
-        // Batches behind `upto` may not have been checked yet.
+        // Batches after `upto` may not have been checked yet.
         let known = self.segments.iter().take_while(|segment| segment.base < upto);
         for segment in known.skip(self.slot_of(self.producers.end())) {
             let mut scan = segment.scan_from_offset(self.producers.end());
@@ -255,7 +260,7 @@ impl Log {
         Ok(snapshot)
     }
 
-    /// Sets the fields that follow from the log's start and end.
+    /// Derives the remaining state from the log start and end offsets.
     fn settle(&mut self, options: &OpenOptions, recovery: &mut Recovery) -> Result<()> {
         if self.end < options.log_start {
             recovery.segments_deleted += self.segments.len();

@@ -1,5 +1,5 @@
-//! The log of one partition: its state and the questions about it. Its actions are in `append`, `read`, `flush`,
-//! `truncate`, `retention` and `loader`.
+//! The state and accessors of a partition's log. Its operations are in `append`, `read`, `flush`, `truncate`,
+//! `retention` and `loader`.
 
 use retrial_env::Instant;
 
@@ -14,16 +14,16 @@ use super::{
 };
 use crate::prelude::*;
 
-/// How the log's last process stopped.
+/// How the broker last shut down.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Shutdown {
     /// [`Log::close_clean`] ran and everything was synced, so nothing needs to be recovered.
     Clean,
-    /// The last process may have left writes unfinished.
+    /// The broker crashed or was killed, and may have left incomplete writes.
     Unclean,
 }
 
-/// The broker's knowledge of a log before opening it, from its checkpoints.
+/// Inputs for [`Log::open`], mostly from the broker's checkpoint files.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs)]
 pub struct OpenOptions {
@@ -39,7 +39,7 @@ pub struct OpenOptions {
     pub policy: LogPolicy,
 }
 
-/// One partition's log.
+/// The log of one partition. Its invariants:
 ///
 /// - `log start <= high watermark <= end`, `recovery point <= end`.
 /// - There is always a segment; appends go to the last one.
@@ -72,7 +72,7 @@ impl Log {
         &self.dir
     }
 
-    /// Returns the topic's settings as they count now.
+    /// Returns the current topic configuration.
     pub fn config(&self) -> &Arc<TopicConfig> {
         &self.config
     }
@@ -91,12 +91,12 @@ impl Log {
         self.producers.set_rules(expiration, verification);
     }
 
-    /// Returns the first offset readers may ask for.
+    /// Returns the log start offset: the first offset that can be fetched.
     pub fn start_offset(&self) -> Offset {
         self.start
     }
 
-    /// Returns the offset the next record gets.
+    /// Returns the log end offset: the offset that the next record will get.
     pub fn end_offset(&self) -> Offset {
         self.end
     }
@@ -106,7 +106,7 @@ impl Log {
         self.high_watermark
     }
 
-    /// Moves the high watermark, kept within the log, and returns it.
+    /// Sets the high watermark, clamped to the log's range, and returns the new value.
     pub fn set_high_watermark(&mut self, offset: Offset) -> Offset {
         self.high_watermark = offset.clamp(self.start, self.end);
         self.producers.high_watermark_moved(self.high_watermark);
@@ -114,8 +114,8 @@ impl Log {
         self.high_watermark
     }
 
-    /// Returns the offset before which every transaction has ended, with a marker below the high watermark. It is the high
-    /// watermark if no transaction is in the way.
+    /// Returns the last stable offset: all transactions before it have a marker below the high watermark. Without an
+    /// undecided transaction it equals the high watermark.
     pub fn last_stable_offset(&self) -> Offset {
         let unstable = self.producers.first_unstable_offset();
         unstable.map_or(self.high_watermark, |first| first.clamp(self.start, self.high_watermark))
@@ -129,7 +129,7 @@ impl Log {
         }
     }
 
-    /// Returns the bytes of all segments, without indexes.
+    /// Returns the total size of the segments in bytes, excluding indexes.
     pub fn size(&self) -> u64 {
         total_size(&self.segments)
     }
@@ -139,7 +139,7 @@ impl Log {
         self.segments.iter().map(|segment| segment.base)
     }
 
-    /// Returns those producers, by id.
+    /// Returns the producers that have state in this log, ordered by id.
     pub fn active_producers(&self) -> impl Iterator<Item = ActiveProducer> {
         self.producers.active()
     }
@@ -150,11 +150,15 @@ impl Log {
         entries.map(|aborted| aborted.last_offset)
     }
 
-    /// Begins to verify a transaction before a client's first append to it. Returns `None` if the transaction is open
-    /// here already, or this log needs no verification.
+    /// Starts verifying a transaction before a client's first append to it (KIP-890). Returns `None` if the transaction
+    /// is already ongoing in this partition, or if verification is disabled.
     ///
-    /// The caller asks the transaction coordinator and then appends with [`AppendOrigin::Verified`]. `first` is the
-    /// sequence of the batch. `supports_epoch_bump` is true for clients with `transaction.version` 2.
+    /// The caller queries the transaction coordinator and then appends with [`AppendOrigin::Verified`]. `first` is the
+    /// batch's base sequence. `supports_epoch_bump` is true for clients with `transaction.version` 2.
+    ///
+    /// # Errors
+    ///
+    /// [`AppendError::InvalidProducerEpoch`] if the producer has been fenced.
     ///
     /// [`AppendOrigin::Verified`]: super::AppendOrigin::Verified
     pub fn start_verification(
@@ -167,7 +171,7 @@ impl Log {
         self.producers.start_verification(producer, first, supports_epoch_bump, now)
     }
 
-    /// Forgets producers idle for `producer.id.expiration.ms`; the broker calls it every
+    /// Expires producers that have been idle for `producer.id.expiration.ms`; the broker calls it every
     /// `producer.id.expiration.check.interval.ms`.
     pub fn remove_expired_producers(&mut self, now: WallTime) {
         self.producers.remove_expired(now);
@@ -178,12 +182,12 @@ impl Log {
         self.epochs.latest()
     }
 
-    /// Returns the epoch that wrote `offset`.
+    /// Returns the leader epoch in which `offset` was written.
     pub fn epoch_for(&self, offset: Offset) -> Option<LeaderEpoch> {
         self.epochs.epoch_for(offset)
     }
 
-    /// Answers OffsetForLeaderEpoch: the largest epoch up to `epoch`, and where it ended.
+    /// Returns the OffsetForLeaderEpoch result: the largest epoch up to `epoch`, and its end offset.
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
         self.epochs.end_offset_for(epoch, self.end)
     }
@@ -202,8 +206,8 @@ impl Log {
         self.segments.partition_point(|segment| segment.base <= offset).saturating_sub(1)
     }
 
-    /// Ends the log: from here on it changes no file, not even through a flush that is under way. The partition was
-    /// deleted, and another one may get its directory's name.
+    /// Stops all further file changes, including those of flushes in progress. Used when the partition is deleted,
+    /// since a new partition may reuse its directory name.
     pub fn abandon(&mut self) {
         self.poisoned = true;
         self.flush.abandon();
@@ -213,7 +217,7 @@ impl Log {
         if self.poisoned { Err(LogError::Poisoned { dir: self.dir.clone() }) } else { Ok(()) }
     }
 
-    /// Runs a change of files. After a failure the log is poisoned, because the contents of the disk are unknown.
+    /// Runs an operation that modifies files. A failure poisons the log, because the state of the disk is then unknown.
     pub(super) fn changing<T>(&mut self, change: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         self.check_usable()?;
         let result = change(self);
@@ -222,8 +226,8 @@ impl Log {
         result
     }
 
-    /// Checks the offsets, and the segments at both ends, because only a cleaning changes others. A failed change may
-    /// have stopped halfway.
+    /// Asserts the invariants on the offsets and on the segments at both ends; only compaction changes the others. A
+    /// poisoned log is skipped, because the failed operation may have stopped halfway.
     pub(super) fn check_invariants(&self) {
         if self.poisoned {
             return;

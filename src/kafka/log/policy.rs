@@ -1,11 +1,11 @@
-//! Behaviour of Kafka's logs in other releases, as named choices.
+//! Switches that reproduce how the log behaves in other Kafka releases.
 //!
-//! The defaults are the behaviour of 4.1, except for [`TruncationFsync`]. Each choice is read in one place.
-//! `tests/historical.rs` shows its consequences.
+//! The defaults match Kafka 4.1, except for [`TruncationFsync`]. Each switch is read in one place, and
+//! `tests/historical.rs` demonstrates its effect.
 
 use serde::{Deserialize, Serialize};
 
-/// The choices for a log, written as `epoch-checkpoint-fsync = "off"`. Missing ones have their defaults.
+/// The log's switches, written as `epoch-checkpoint-fsync = "off"`. Omitted ones take their defaults.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
 #[allow(missing_docs)]
@@ -32,14 +32,14 @@ pub enum EpochCheckpointFsync {
     Off,
 }
 
-/// Whether a flush syncs a new segment's name along with its contents.
+/// Whether a flush syncs a new segment's directory entry along with its contents.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SegmentDirFsync {
     #[default]
     On,
-    /// Neither that name nor the name of `leader-epoch-checkpoint`. Before 3.0 (KAFKA-3968). Kafka synced no directory
-    /// at all then; here cleaning and retention still do.
+    /// Neither its entry nor that of `leader-epoch-checkpoint` is synced. Before 3.0 (KAFKA-3968). Those releases
+    /// synced no directories at all; here compaction and retention still do.
     Off,
 }
 
@@ -47,7 +47,7 @@ pub enum SegmentDirFsync {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TruncationFsync {
-    /// No release does this.
+    /// The truncation is synced first. No Kafka release does this.
     #[default]
     On,
     /// A power loss may undo the truncation, or a part of it, and leave old records among new ones. Every release.
@@ -84,19 +84,19 @@ pub enum HighWatermarkCheckpoint {
     ResetAtStart,
 }
 
-/// The batches of a producer by which a leader recognises a repeated one.
+/// How many of a producer's batches a leader remembers for duplicate detection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DuplicateWindow {
     /// The last five, as many as a producer may have in flight. Since 1.0 (KAFKA-5494).
     #[default]
     FiveBatches,
-    /// An earlier one, sent again, is out of order. No release with more than one request in flight; Redpanda before
-    /// 21.11.
+    /// Only the last: a retry of an earlier batch is rejected as out of order. No Kafka release that allows more than
+    /// one request in flight does this; Redpanda did before 21.11.
     LastBatch,
 }
 
-/// How long a log remembers a producer that writes no more.
+/// How long a log retains the state of an idle producer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProducerStateRetention {
@@ -107,14 +107,14 @@ pub enum ProducerStateRetention {
     WithRecords,
 }
 
-/// Whether a leader appends a transactional batch only after the coordinator said that the transaction is open.
+/// Whether a leader verifies with the coordinator that a transaction is ongoing before it appends the first batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TransactionVerification {
     /// Since 3.6 (KIP-890).
     #[default]
     On,
-    /// The leader appends a batch that arrives after its transaction's marker. The coordinator does not know the
-    /// transaction that this begins, and never ends it. Before 3.6.
+    /// The leader appends a batch that arrives after its transaction's marker. This starts a hanging transaction, which
+    /// the coordinator does not know about and never ends. Before 3.6.
     Off,
 }

@@ -1,8 +1,8 @@
-//! The state of each producer: its last batches, to recognise duplicates, and its transaction.
+//! Producer state: each producer's latest batches, for duplicate detection, and its ongoing transaction.
 //!
-//! After `ProducerStateManager`, `ProducerStateEntry` and `ProducerAppendInfo`. Since Kafka 2.5 a broker without state
-//! for a producer accepts any sequence from it (but see [`FirstSequenceOnEmptyState`]). So `UNKNOWN_PRODUCER_ID` is
-//! never answered.
+//! Modelled on `ProducerStateManager`, `ProducerStateEntry` and `ProducerAppendInfo`. Since Kafka 2.5 a broker accepts
+//! any sequence from a producer for which it has no state (but see [`FirstSequenceOnEmptyState`]), so
+//! `UNKNOWN_PRODUCER_ID` is never returned.
 
 use retrial_protocol::batch::TransactionResult;
 
@@ -22,7 +22,7 @@ use super::{
 };
 use crate::prelude::*;
 
-/// `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`: an idempotent producer has no more in flight.
+/// `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`: the most batches an idempotent producer can have in flight.
 const WINDOW: usize = 5;
 
 /// The fields of an appended batch by which a duplicate is recognised.
@@ -51,7 +51,7 @@ impl BatchMetadata {
     }
 }
 
-/// One producer in the answer to DescribeProducers.
+/// One producer in a DescribeProducers response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct ActiveProducer {
@@ -62,12 +62,12 @@ pub struct ActiveProducer {
     /// `None` if nothing was written in the epoch.
     pub last_offset: Option<Offset>,
     pub last_timestamp: Timestamp,
-    /// Of the transaction coordinator; -1 without transactions.
+    /// Epoch of the transaction coordinator that wrote its last marker; -1 if there is none.
     pub coordinator_epoch: i32,
     pub transaction_start: Option<Offset>,
 }
 
-/// The record from which a log without snapshots finds a producer's state again.
+/// The batch that compaction must retain so that a producer's state can be rebuilt without a snapshot.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum LastRecord {
     At(Offset),
@@ -137,7 +137,7 @@ impl ProducerEntry {
         found.filter(|_| batch.producer_epoch == self.epoch).copied()
     }
 
-    /// Refuses an older epoch than the producer's last one.
+    /// Rejects an epoch older than the producer's current one.
     fn check_epoch(&self, producer: ProducerIdAndEpoch) -> Result<(), AppendError> {
         if producer.epoch >= self.epoch {
             return Ok(());
@@ -158,8 +158,8 @@ impl ProducerEntry {
         origin: AppendOrigin,
     ) -> Result<(), AppendError> {
         let producer = batch.producer_id;
-        // A marker for the open transaction has a later epoch than its records. If none is open, the coordinator repeats
-        // a marker whose answer was lost (KAFKA-19999).
+        // A marker for the ongoing transaction has a higher epoch than its records. With no transaction ongoing, an
+        // equal epoch is the coordinator retrying a marker whose response was lost (KAFKA-19999).
         let is_open = self.transaction_start.is_some();
         if origin == AppendOrigin::MarkerV2 && batch.producer_epoch == self.epoch && is_open {
             reached!("log: refuses a late marker while the next transaction is open");
@@ -176,7 +176,7 @@ impl ProducerEntry {
         Err(AppendError::TransactionCoordinatorFenced { producer, current, got })
     }
 
-    /// True if a transaction of this epoch is open. One of an earlier epoch may have ended.
+    /// True if the producer has an ongoing transaction in this epoch. One from an earlier epoch may already have ended.
     fn has_transaction(&self, epoch: ProducerEpoch) -> bool {
         self.transaction_start.is_some() && self.epoch == epoch
     }
@@ -211,7 +211,7 @@ pub(super) struct Producers {
 }
 
 impl Producers {
-    /// Begins without producers; `snapshots` are the offsets of the files on disk.
+    /// Creates an empty state. `snapshots` are the offsets of the snapshot files on disk.
     pub(crate) fn new(
         dir: &str,
         expiration: Duration,
@@ -367,7 +367,8 @@ impl Producers {
         supports_epoch_bump: bool,
         now: WallTime,
     ) -> Result<Option<VerificationGuard>, AppendError> {
-        // Clients with version 2 let the leader add the partition to the transaction by the same question.
+        // Under `transaction.version` 2 the same request also adds the partition to the transaction, so it cannot be
+        // skipped.
         if self.policy.transaction_verification == TransactionVerification::Off
             && !supports_epoch_bump
         {
@@ -397,7 +398,7 @@ impl Producers {
             self.verifications.appended(batch);
         }
         if batch.attributes.is_control() {
-            // Compaction removes the marker of a batch that must stay, and then the whole transaction is gone.
+            // Compaction can empty a control batch that it has to retain. The whole transaction is gone by then.
             return self.end_transaction(batch, marker?);
         }
         let entry = self
@@ -454,7 +455,7 @@ impl Producers {
         self.transactions.first_unstable_offset()
     }
 
-    /// Forgets the producers whose records are all before `start`, if [`ProducerStateRetention`] says so.
+    /// Drops producers whose records are all before `start`, under [`ProducerStateRetention::WithRecords`].
     pub(crate) fn log_start_raised(&mut self, start: Offset) {
         if self.policy.producer_state_retention == ProducerStateRetention::UntilExpiration {
             return;
@@ -485,8 +486,8 @@ impl Producers {
         self.verifications.remove_expired(now, expiration);
     }
 
-    /// Loads the newest valid snapshot at or before `at_most` and returns its offset. Without one it begins at
-    /// `otherwise` with no producer. Damaged snapshots are removed.
+    /// Loads the latest valid snapshot at or before `at_most`, and returns its offset. If there is none, the state
+    /// starts empty at `otherwise`. Corrupt snapshots are deleted.
     pub(crate) fn reload(
         &mut self,
         disk: &dyn Disk,
@@ -533,7 +534,7 @@ impl Producers {
         Ok(Some((path, file)))
     }
 
-    /// Removes the snapshots for whose offset `doomed` is true.
+    /// Deletes the snapshots whose offset matches `doomed`.
     pub(crate) fn remove_snapshots(
         &mut self,
         disk: &dyn Disk,
@@ -545,7 +546,7 @@ impl Producers {
         Ok(())
     }
 
-    /// Forgets the snapshots for whose offset `doomed` is true, and returns their paths; the caller removes the files.
+    /// Stops tracking the snapshots whose offset matches `doomed`, and returns their paths for the caller to delete.
     pub(crate) fn forget_snapshots(&mut self, doomed: impl Fn(Offset) -> bool) -> Vec<String> {
         let (gone, kept): (Vec<Offset>, _) =
             self.snapshots.iter().partition(|&&offset| doomed(offset));

@@ -1,4 +1,4 @@
-//! Reading: batches from an offset on, and offsets by timestamp.
+//! The read path: fetching batches by offset, and looking up offsets by timestamp.
 
 use std::task::{Context, Poll};
 
@@ -24,28 +24,29 @@ pub enum MinOneMessage {
     No,
 }
 
-/// The record that is looked for by its timestamp.
+/// The target of a lookup by timestamp.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum WantedTime {
-    /// The first one that is not older.
+    /// The first record with at least this timestamp.
     AtLeast(Timestamp),
     /// The one with the largest timestamp; the first of them if there are several.
     Largest,
 }
 
-/// A batch with a record that is looked for. To find the record may take long, and does not need the log.
+/// The batch that contains the target of a timestamp lookup. Finding the record in it can be slow, but does not need
+/// the log.
 pub struct FoundBatch {
     header: BatchHeader,
     slice: Slice,
     /// The segment's file, for errors.
     path: String,
-    /// The least timestamp of the record.
+    /// Lower bound on the record's timestamp.
     timestamp: Timestamp,
-    /// The least offset of the record.
+    /// Lower bound on the record's offset.
     from: Offset,
 }
 
-/// The place of batches in a segment's file, to be read later. The file stays readable when its segment is deleted.
+/// A byte range of a segment file, to be read later. It stays readable after the segment is deleted.
 #[derive(Clone)]
 pub struct Slice {
     file: Arc<dyn File>,
@@ -65,14 +66,14 @@ impl Slice {
         self.len
     }
 
-    /// Fills `buf` from `start` bytes into the slice on; fails if the file has become shorter.
+    /// Fills `buf` from byte `start` of the slice. Fails with `UnexpectedEof` if the file has been truncated.
     pub fn read_at(&self, start: usize, buf: &mut [u8]) -> io::Result<()> {
         let read = self.file.read_at(self.position + start as u64, buf)?;
         if read < buf.len() { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(()) }
     }
 
-    /// Sends bytes from `start` bytes into the slice on, if the file can do that without a copy. Fails if it has become
-    /// shorter.
+    /// Sends the slice from byte `start` without copying it; `None` if the file does not support that. Fails with
+    /// `UnexpectedEof` if the file has been truncated.
     pub fn poll_send(
         &self,
         context: &mut Context<'_>,
@@ -88,12 +89,12 @@ impl Slice {
     }
 }
 
-/// Batches as they are on the disk.
+/// Result of [`Log::read`]: batches exactly as stored.
 #[derive(Clone, Debug)]
 pub struct ReadInfo {
-    /// The first batch may begin before the offset asked for.
+    /// The first batch may begin before the requested offset.
     pub records: Bytes,
-    /// The offset after the last batch; the one asked for if there is none.
+    /// The offset after the last batch; the requested offset if there is none.
     pub next_offset: Offset,
     pub log_start: Offset,
     pub high_watermark: Offset,
@@ -109,9 +110,14 @@ pub struct FoundOffset {
 }
 
 impl Log {
-    /// Returns where the batches from `from` on lie, below `upto` and of at most `max_bytes`, without reading them.
+    /// Locates up to `max_bytes` of batches in `from..upto`, without reading them.
     ///
-    /// The slice has whole batches, at least one. It ends with the segment, so the log may have more within the limit.
+    /// The slice contains only complete batches, and at least one. It never spans segments, so the log may have more
+    /// data within the limits.
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError::OutOfRange`] if `from` is before the log start offset or after the log end offset.
     pub fn locate(
         &self,
         from: Offset,
@@ -123,9 +129,9 @@ impl Log {
         Ok(located.map(|(_, slice)| slice))
     }
 
-    /// Returns where a consumer's read from `from` on begins. In a compacted log it skips batches without records,
-    /// because kafkajs and kafka-go stop at an answer that has only such a batch. If all are empty up to `upto`, the last
-    /// of them is returned: the consumer continues behind it.
+    /// Returns the offset at which to serve a consumer's fetch from `from`. In a compacted log this skips empty
+    /// batches, because kafkajs and kafka-go stall on a response that contains only an empty batch. If all batches
+    /// before `upto` are empty, it returns the last of them, and the consumer continues after it.
     pub fn skip_empty_batches(&self, from: Offset, upto: Offset) -> Result<Offset, ReadError> {
         let mut begin = from;
         if matches!(self.config.cleanup_policy, CleanupPolicy::Delete) || from < self.start {
@@ -172,7 +178,7 @@ impl Log {
             }
             let mut len = max_bytes.max(first).min(room);
             if len < room {
-                // Readers drop an incomplete batch and fetch it again, so it would only take time.
+                // Clients discard a partial batch and fetch it again, so sending one is wasted work.
                 let limit = place.position + len as u32;
                 let whole = segment.whole_before(place.position + place.size, limit);
                 len = (whole - place.position) as usize;
@@ -222,7 +228,7 @@ impl Log {
                 );
                 found.push(*aborted);
             }
-            // Transactions that ended later began behind `upto`.
+            // All transactions that ended later began at or after `upto`.
             if aborted.last_stable_offset >= upto {
                 break;
             }
@@ -242,7 +248,7 @@ impl Log {
     fn take_whole(&self, mut bytes: BytesMut, upto: Offset, info: &mut ReadInfo) {
         let mut end = 0;
         while !starts_with_partial(&bytes[end..]) {
-            // A read that begins at a damaged batch reports the damage.
+            // Stop at a corrupt batch. The next read starts there and reports the error.
             let Ok(header) = BatchHeader::parse(&bytes[end..]) else { break };
             if header.last_offset() >= upto {
                 break;
@@ -254,13 +260,14 @@ impl Log {
         info.records = bytes.freeze();
     }
 
-    /// Returns the first batch at or after `from` and the log's start that has such a record.
+    /// Returns the first batch that contains a matching record, at or after both `from` and the log start offset.
     pub fn find_by_time(&self, wanted: WantedTime, from: Offset) -> Result<Option<FoundBatch>> {
         self.check_usable()?;
         let from = from.max(self.start);
         match wanted {
             WantedTime::AtLeast(timestamp) => {
-                // Kafka searches only the first such segment, and finds nothing if the log's start lies behind it.
+                // Kafka searches only the first candidate segment, and finds nothing if the log start offset is past
+                // it.
                 for segment in &self.segments {
                     if segment.largest_timestamp() < timestamp {
                         continue;
@@ -303,7 +310,8 @@ impl Log {
 }
 
 impl FoundBatch {
-    /// Returns the first batch of a scan that has such a timestamp, and does not end before `from`.
+    /// Returns the first scanned batch whose largest timestamp is at least `timestamp` and that does not end before
+    /// `from`.
     fn first_of(
         segment: &Segment,
         mut scan: Scan<'_>,
@@ -325,8 +333,8 @@ impl FoundBatch {
         self.header.next_offset()
     }
 
-    /// Reads the batch up to the first record with such a timestamp. There is none if only records before the log's start
-    /// have it.
+    /// Reads the batch and returns the first matching record; `None` if all matching records are before the log start
+    /// offset.
     pub fn record(&self) -> Result<Option<FoundOffset>> {
         let FoundBatch { header, slice, path, timestamp, from } = self;
         if header.attributes.timestamp_type() == TimestampType::LogAppendTime
@@ -349,7 +357,7 @@ impl FoundBatch {
     }
 }
 
-/// Returns the batch's first record that is neither before this time nor before this offset.
+/// Returns the batch's first record with a timestamp of at least `since` and an offset of at least `from`.
 fn first_record(
     batch: &Batch,
     since: Timestamp,

@@ -1,6 +1,6 @@
-//! Deletion of the oldest segments: by age, by size, and below the start that DeleteRecords sets.
+//! Deletion of the oldest segments: by age, by size, and below the log start offset set by DeleteRecords.
 //!
-//! Deletion has two steps, [`Log::expire`] and [`Log::delete_below_start`]. Between them the broker stores the logs'
+//! Deletion has two steps, [`Log::expire`] and [`Log::delete_below_start`]. Between them the broker checkpoints the log
 //! start offsets, because a power loss may undo some of the deletions and not others. Recovery then ignores the gap
 //! below the start. Kafka leaves the order of its renames to the file system's journal.
 
@@ -12,8 +12,12 @@ use super::{
 use crate::prelude::*;
 
 impl Log {
-    /// Raises the log's start for DeleteRecords. Records before it become unreadable at once, and
-    /// [`Log::delete_below_start`] deletes them. Fails above the high watermark.
+    /// Advances the log start offset for DeleteRecords. Earlier records become unreadable immediately, and
+    /// [`Log::delete_below_start`] deletes them.
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError::OutOfRange`] if `offset` is above the high watermark.
     pub fn advance_start_offset(&mut self, offset: Offset) -> Result<(), ReadError> {
         self.check_usable()?;
         if offset > self.high_watermark {
@@ -33,9 +37,9 @@ impl Log {
         }
     }
 
-    /// Raises the log's start past the segments that exceed `retention.bytes` or `retention.ms`, if `cleanup.policy`
-    /// deletes. Segments that reach the high watermark stay. Returns true if there are segments to delete, from this
-    /// call or an earlier one.
+    /// Advances the log start offset past the segments that exceed `retention.bytes` or `retention.ms`, if
+    /// `cleanup.policy` includes `delete`. Segments that reach the high watermark stay. Returns true if there are
+    /// segments to delete, from this call or an earlier one.
     pub fn expire(&mut self, now: WallTime) -> Result<bool> {
         self.changing(|log| {
             if !matches!(log.config.cleanup_policy, CleanupPolicy::Compact) {
@@ -75,7 +79,7 @@ impl Log {
         })
     }
 
-    /// Returns the first slot, from `first` on, whose segment may not be deleted or is not `doomed`.
+    /// Returns the first slot, from `first` on, whose segment cannot be deleted or does not match `doomed`.
     fn count_deletable(&self, first: usize, mut doomed: impl FnMut(&Segment) -> bool) -> usize {
         let gone = (first..self.segments.len())
             .take_while(|&slot| self.may_delete(slot) && doomed(&self.segments[slot]));

@@ -40,7 +40,7 @@ pub(super) struct ScannedBatch {
     pub position: u64,
 }
 
-/// The reason why an iteration stopped early.
+/// Why a scan stopped early.
 #[derive(Debug)]
 pub(super) enum ScanError {
     /// There is no valid batch at the current position.
@@ -92,7 +92,7 @@ impl<'a> Scan<'a> {
         Bytes::copy_from_slice(&self.buffer[from..from + found.header.size()])
     }
 
-    /// Returns the next batch as [`Scan::next`] does; invalid data is an error of the log.
+    /// Like [`Scan::next`], but reports invalid data as [`LogError::Corrupt`].
     pub(crate) fn expect_next(&mut self) -> Result<Option<ScannedBatch>> {
         self.next().map_err(|error| self.expected(error, self.position))
     }
@@ -116,7 +116,7 @@ impl<'a> Scan<'a> {
         transactions::marker_in(&found.header, &batch).map_err(ScanError::Bad)
     }
 
-    /// Reads a marker as [`Scan::marker`] does; invalid data is an error of the log.
+    /// Like [`Scan::marker`], but reports invalid data as [`LogError::Corrupt`].
     pub(crate) fn expect_marker(
         &self,
         found: &ScannedBatch,

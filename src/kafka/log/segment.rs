@@ -1,4 +1,4 @@
-//! One segment: a `.log` file of batches, its indexes, and the places of its newest batches.
+//! One segment: a `.log` file of batches, its indexes, and a cache of the positions of its latest batches.
 
 use super::{
     error::{LogError, Result},
@@ -8,10 +8,10 @@ use super::{
 };
 use crate::prelude::*;
 
-/// Most appends remembered exactly since the last index entry; at 4096 bytes between entries there are hardly more.
+/// Maximum number of cached appends since the last index entry. An index interval of 4096 bytes rarely holds more.
 const RECENT: usize = 64;
 
-/// Where a batch is.
+/// Position and size of a batch in the file, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Place {
     pub position: u32,
@@ -51,7 +51,7 @@ pub(super) struct Segment {
     times: TimeIndex,
     index_interval: u32,
     bytes_since_entry: u32,
-    /// The newest appends, without gaps up to the end. Readers of the tail need no scan because of them.
+    /// The latest appends, contiguous up to the end of the file, so that tail reads need no scan.
     recent: Vec<Recent>,
     /// Largest timestamp of the segment's first batch, from which `segment.ms` counts.
     first_timestamp: Option<Timestamp>,
@@ -67,22 +67,22 @@ pub(super) struct Recovered {
     pub batches: u64,
     /// The offset after the last valid batch.
     pub end: Offset,
-    /// The part truncated behind it.
+    /// The tail that was truncated, if any.
     pub cut: Option<Cut>,
 }
 
-/// The part truncated from the end of a log.
+/// The tail that recovery truncated from a log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Cut {
-    /// The new end.
+    /// The new log end offset.
     pub offset: Offset,
-    /// The end before, as far as it can be told from damaged data.
+    /// The previous log end offset, as far as it can be inferred from the corrupt data.
     pub upto: Offset,
-    /// The size of all that was removed.
+    /// Total number of bytes removed.
     pub bytes: u64,
 }
 
-/// The files of a segment. Only a segment with aborted transactions has a `.txnindex`, the last.
+/// The file suffixes of a segment. `.txnindex` comes last because only segments with aborted transactions have one.
 pub(super) const SUFFIXES: [&str; 4] = ["log", "index", "timeindex", "txnindex"];
 
 /// Suffix of a file that is to be removed.
@@ -147,7 +147,7 @@ impl Segment {
     ) -> Result<Self> {
         let paths = paths_of(dir, base).map(|path| path + ending);
         for path in &paths[..3] {
-            // An earlier attempt may have left a file; appends would go behind its contents.
+            // An earlier attempt may have left a file; appends would go after its contents.
             disk.open(path, OpenMode::Truncate).map_err(LogError::io("create", path))?;
         }
         let (mut segment, _) = Self::open_at(disk, paths, base, config, created)?;
@@ -155,7 +155,7 @@ impl Segment {
         Ok(segment)
     }
 
-    /// Takes the plain names, after the segment's files were renamed to them.
+    /// Switches to the paths without a temporary suffix, which the files get when the swap completes.
     pub(crate) fn set_plain_paths(&mut self, dir: &str) {
         let [log, index, times, aborted] = paths_of(dir, self.base);
         self.path = log;
@@ -329,8 +329,8 @@ impl Segment {
         Ok(None)
     }
 
-    /// Returns where the last batch ends that is whole before `limit`, or where the next one is damaged. A batch ends at
-    /// `known`.
+    /// Returns the end position of the last complete batch before `limit`, stopping early at a corrupt batch. `known`
+    /// must be a batch boundary.
     pub(crate) fn whole_before(&self, known: u32, limit: u32) -> u32 {
         let mut end = known.max(self.index.position_before(limit));
         let mut scan = self.scan_from(end);
@@ -353,7 +353,7 @@ impl Segment {
     }
 
     /// Checks every batch, rebuilds the offset and the time index, and truncates the file at the first invalid batch.
-    /// `on_batch` sees each batch that stays.
+    /// `on_batch` is called for each valid batch.
     pub(crate) fn recover(
         &mut self,
         mut on_batch: impl FnMut(&BatchHeader, Option<EndTransactionMarker>),
@@ -375,7 +375,7 @@ impl Segment {
             };
             let header = found.header;
             let fits = header.last_offset() - self.base <= i64::from(i32::MAX);
-            // Offsets or epochs that go back are left over from before the file was truncated and written again.
+            // Offsets or epochs that decrease are left over from before the file was truncated and written again.
             let stale = header.base_offset < recovered.end || header.leader_epoch < epoch;
             if stale || header.last_offset_delta < 0 || !fits {
                 break;
@@ -411,7 +411,7 @@ impl Segment {
         Ok(recovered)
     }
 
-    /// Returns where the batches from an invalid one on end, by their headers.
+    /// Estimates the end offset of the batches from the invalid one at `position` on, using only their headers.
     fn end_behind(&self, position: u64, end: Offset) -> Offset {
         let left = i64::from(self.size) - position as i64;
         let mut upto = end;
@@ -444,7 +444,7 @@ impl Segment {
         Ok(())
     }
 
-    /// Removes the first batch that ends at or after `offset`, and everything behind it.
+    /// Removes the first batch that ends at or after `offset`, and everything after it.
     pub(crate) fn truncate_to(&mut self, offset: Offset, now: WallTime) -> Result<()> {
         let place = self.find(offset)?;
         self.index.truncate_to(offset)?;
@@ -471,7 +471,7 @@ impl Segment {
         Ok(())
     }
 
-    /// Completes the time index of a segment that gets no more appends.
+    /// Adds the final time index entry to a segment that will get no more appends.
     pub(crate) fn seal(&mut self) -> Result<()> {
         self.times.maybe_append(self.max_timestamp, self.offset_of_max)
     }
@@ -487,7 +487,7 @@ impl Segment {
         if self.max_timestamp.0 >= 0 { self.max_timestamp } else { self.created.into() }
     }
 
-    /// Scans the headers from where the first record of at least `timestamp` and `from` may be.
+    /// Scans the headers from the earliest position that can hold a record at or after both `timestamp` and `from`.
     pub(crate) fn scan_for_timestamp(&self, timestamp: Timestamp, from: Offset) -> Scan<'_> {
         let (_, offset) = self.times.lookup(timestamp);
         self.scan_from_offset(offset.max(from))

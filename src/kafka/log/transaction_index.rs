@@ -1,7 +1,7 @@
-//! The index of a segment's aborted transactions: `.txnindex`, after `TransactionIndex`.
+//! The index of a segment's aborted transactions: `.txnindex`, Kafka's `TransactionIndex`.
 //!
-//! It has the transactions whose abort marker lies in the segment. Their records may begin in an earlier one. The file
-//! exists only if there was such a transaction. Entries are kept in memory and written through.
+//! It lists the transactions whose abort marker is in this segment; their records may start in an earlier one. The file
+//! is created with the first entry. Entries are kept in memory and written through.
 
 use bytes::{Buf, BufMut};
 
@@ -101,7 +101,7 @@ impl TransactionIndex {
         Ok(is_new)
     }
 
-    /// Makes these the index's entries.
+    /// Replaces all entries, rewriting the file only if they differ.
     pub(crate) fn replace(
         &mut self,
         disk: &dyn Disk,
@@ -136,7 +136,7 @@ impl TransactionIndex {
         Ok(())
     }
 
-    /// Removes the transactions whose marker lies at or behind `offset`.
+    /// Removes the transactions whose marker lies at or after `offset`.
     pub(crate) fn truncate_to(&mut self, offset: Offset) -> Result<()> {
         let keep = self.entries.partition_point(|entry| entry.last_offset < offset);
         reached!(keep < self.entries.len(), "log: truncates an abort marker");
@@ -151,7 +151,7 @@ impl TransactionIndex {
         Ok(())
     }
 
-    /// Takes the path of the renamed file.
+    /// Updates the path after the file was renamed.
     pub(crate) fn set_path(&mut self, path: String) {
         self.path = path;
     }

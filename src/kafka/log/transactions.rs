@@ -24,8 +24,8 @@ pub(super) fn may_have_marker(header: &BatchHeader) -> bool {
 #[derive(Debug, Default)]
 pub(super) struct Transactions {
     open: SortedSet<Offset>,
-    /// The offsets of markers that are not below the high watermark yet. A new leader may not have them. A restart
-    /// and a truncation forget those that are older than the last snapshot, as in Kafka.
+    /// Marker offsets of completed transactions that are not yet below the high watermark, so a new leader may lack
+    /// them. As in Kafka, a restart or truncation drops the entries older than the last snapshot.
     unreplicated: SortedMap<Offset, Offset>,
 }
 

@@ -1,4 +1,4 @@
-//! Truncation of a log, for example of a follower's that diverges from the leader's.
+//! Log truncation, for example when a follower's log diverges from the leader's.
 
 use super::{
     error::{LogError, Result},
@@ -8,8 +8,12 @@ use super::{
 use crate::prelude::*;
 
 impl Log {
-    /// Truncates the log to end at `offset`, or before the batch that spans `offset`, and restores the producers' state
-    /// there.
+    /// Truncates the log to end at `offset`, or before the batch that contains `offset`, and rebuilds the producer
+    /// state.
+    ///
+    /// # Panics
+    ///
+    /// If `offset` is negative.
     pub fn truncate_to(&mut self, offset: Offset, now: WallTime) -> Result<()> {
         assert!(offset.0 >= 0, "a log is not truncated to a negative offset");
         self.changing(|log| {

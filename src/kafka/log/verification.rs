@@ -1,9 +1,9 @@
 //! Verification of a transaction before its first append to a partition (KIP-890).
 //!
-//! The leader asks the transaction coordinator whether the producer's transaction is open and has this partition. The
-//! answer may arrive after the transaction's marker. A batch that the leader appends then would begin a transaction that
-//! the coordinator does not know and never ends. So the leader gets a guard before it asks, and a marker makes the guard
-//! invalid.
+//! The leader checks with the transaction coordinator that the producer's transaction is ongoing and includes this
+//! partition. The response may arrive after the transaction's marker, and appending the batch then would start a
+//! hanging transaction. The leader therefore takes a guard before it sends the request, and a marker invalidates the
+//! guard.
 
 use crate::prelude::*;
 
@@ -16,8 +16,8 @@ pub struct VerificationGuard(u64);
 pub(super) struct Verification {
     guard: VerificationGuard,
     epoch: ProducerEpoch,
-    /// Batches with a later sequence are refused. Otherwise a batch whose verification failed, and is tried again, would
-    /// be out of order for good.
+    /// Batches with a higher sequence are rejected. Otherwise a batch that is retried after a failed verification would
+    /// be permanently out of order.
     pub lowest_sequence: Sequence,
     /// True if the client begins a new epoch with each transaction (`transaction.version` 2).
     pub supports_epoch_bump: bool,
@@ -31,7 +31,7 @@ pub(super) struct Verifications {
 }
 
 impl Verifications {
-    /// Begins a verification, or joins the one that is under way.
+    /// Starts a verification, or joins the one in progress.
     pub(crate) fn start(
         &mut self,
         producer: ProducerIdAndEpoch,

@@ -1,6 +1,6 @@
-//! The difference between two images, found without comparing their shared parts.
+//! The difference between two images, computed without comparing the parts that they share.
 //!
-//! A broker may receive several metadata changes at once. Its actions follow from the first and the last image.
+//! A broker may receive several metadata changes at once, and acts only on the net difference.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ pub struct PartitionDelta {
 
 impl Image {
     /// Returns the changed partitions. Partitions of deleted topics come first, so that a new topic with the same name
-    /// finds no old partition. A topic that was deleted and created again counts as two, with different ids.
+    /// finds no old partition. A topic that was deleted and recreated is treated as two topics, with different ids.
     pub fn partitions_changed_since(&self, earlier: &Image) -> Vec<PartitionDelta> {
         let mut deltas = Vec::new();
         let deleted = earlier.topics().filter(|topic| self.topic_by_id(topic.id).is_none());

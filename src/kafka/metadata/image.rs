@@ -1,4 +1,4 @@
-//! The state after all records so far.
+//! The metadata image: the cluster state that results from replaying the metadata log (Kafka's `MetadataImage`).
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -14,7 +14,7 @@ use super::{
 /// Kafka writes this feature first, because it determines how later records are read.
 pub const METADATA_VERSION: &str = "metadata.version";
 
-/// A topic with its partitions and its own settings.
+/// A topic with its partitions and configuration overrides.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct TopicImage {
@@ -22,7 +22,7 @@ pub struct TopicImage {
     pub id: Uuid,
     /// By partition number.
     pub partitions: SortedMap<i32, Arc<PartitionImage>>,
-    /// Settings of the topic; others have their defaults.
+    /// Configuration overrides. Other settings have their defaults.
     pub config: SortedMap<String, String>,
 }
 
@@ -39,7 +39,7 @@ pub struct Image {
     brokers: Arc<SortedMap<BrokerId, Arc<BrokerRegistration>>>,
     topics: Arc<SortedMap<TopicName, Arc<TopicImage>>>,
     names: Arc<BTreeMap<Uuid, TopicName>>,
-    /// By node id as text; the empty text means all nodes.
+    /// Keyed by node id; the empty string holds the cluster-wide defaults.
     broker_configs: Arc<SortedMap<String, Arc<Config>>>,
     group_configs: Arc<SortedMap<String, Arc<Config>>>,
     client_quotas: Arc<ClientQuotas>,
@@ -60,7 +60,7 @@ impl Image {
         self.topics.get(name)
     }
 
-    /// Finds a topic by its id. One that was deleted and created again has another.
+    /// Finds a topic by its id. A recreated topic has a new id.
     pub fn topic_by_id(&self, id: Uuid) -> Option<&Arc<TopicImage>> {
         self.topics.get(self.names.get(&id)?)
     }
@@ -81,12 +81,12 @@ impl Image {
         self.brokers.get(&id)
     }
 
-    /// Returns the dynamic settings of a node; an empty name means those of all nodes.
+    /// Returns the dynamic configuration of a node, or the cluster-wide defaults if `node` is empty.
     pub fn broker_config(&self, node: &str) -> Option<&SortedMap<String, String>> {
         self.broker_configs.get(node).map(Arc::as_ref)
     }
 
-    /// Returns the settings that a resource has of its own.
+    /// Returns the configuration overrides of a resource.
     pub fn config(&self, resource: &ConfigResource) -> Option<&SortedMap<String, String>> {
         match resource {
             ConfigResource::Topic(name) => self.topic(name.as_str()).map(|topic| &topic.config),
@@ -126,12 +126,12 @@ impl Image {
         self.next_producer_id
     }
 
-    /// Returns all entries of the authorizer.
+    /// Returns all ACLs.
     pub fn acls(&self) -> &Acls {
         &self.acls
     }
 
-    /// Returns what a user's password is checked against.
+    /// Returns a user's SCRAM credential for a mechanism.
     pub fn scram_credential(
         &self,
         mechanism: ScramMechanism,
@@ -149,8 +149,8 @@ impl Image {
             .map(|((user, mechanism), credential)| (user.as_str(), *mechanism, credential))
     }
 
-    /// Applies one record. A record for an unknown topic, broker or incarnation is an error in the log, and is ignored.
-    /// Kafka's image ends the process then.
+    /// Applies one record. A record for an unknown topic, broker or broker epoch indicates an inconsistent log and is
+    /// ignored, whereas Kafka treats it as fatal.
     pub fn apply(&mut self, record: MetadataRecord) {
         match record {
             MetadataRecord::RegisterBroker(broker) => {
@@ -283,7 +283,7 @@ impl Image {
 
     /// Returns a snapshot: records that produce this image, in the order of `MetadataImage.write`.
     ///
-    /// Topics are sorted by name, brokers by id; Kafka writes them in no order.
+    /// Topics are sorted by name, brokers by id; Kafka writes them in unspecified order.
     pub fn records(&self) -> Vec<MetadataRecord> {
         let mut records = Vec::new();
         let (first, others): (Vec<_>, Vec<_>) =

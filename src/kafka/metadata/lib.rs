@@ -1,4 +1,12 @@
-//! The cluster's metadata: a log of records, replayed into an immutable image. Pure, no I/O.
+//! KRaft cluster metadata: the records of the metadata log, and the immutable image built by replaying them. No I/O.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `record` | [`MetadataRecord`], and its encoding in Kafka's format |
+//! | `image` | [`Image`]: the cluster state at one offset, and its snapshot |
+//! | `delta` | the partitions that differ between two images |
+//! | `registration` | the state of one broker and of one partition |
+//! | `quota` | client quotas |
 
 mod delta;
 mod image;

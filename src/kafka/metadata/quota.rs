@@ -1,4 +1,4 @@
-//! Quotas of clients, as the metadata has them.
+//! Client quotas as stored in the metadata.
 
 use std::fmt;
 
@@ -6,16 +6,15 @@ use retrial_types::SortedMap;
 
 /// The types of entities (`ClientQuotaEntity`).
 pub mod quota_type {
-    /// The type of entity that is a principal's name.
+    /// A principal name.
     pub const USER: &str = "user";
-    /// The type of entity that is a `client.id`.
+    /// A `client.id`.
     pub const CLIENT_ID: &str = "client-id";
-    /// The type of entity that is a client's address.
+    /// A client's IP address.
     pub const IP: &str = "ip";
 }
 
-/// The clients that share a quota, by [`quota_type`]. A type without a name means all clients that have no quota of their
-/// own.
+/// The clients that a quota applies to: a name for each [`quota_type`]. `None` selects that type's default entity.
 pub type QuotaEntity = SortedMap<String, Option<String>>;
 
 /// The quotas of each entity, by their names.
@@ -26,7 +25,7 @@ pub type ClientQuotas = SortedMap<QuotaEntity, SortedMap<String, QuotaValue>>;
 pub struct QuotaValue(u64);
 
 impl QuotaValue {
-    /// Keeps the bits of the number, so that values can be compared.
+    /// Wraps a quota value.
     pub fn new(value: f64) -> Self {
         QuotaValue(value.to_bits())
     }

@@ -1,8 +1,8 @@
 //! Records of the metadata log, in Kafka's encoding.
 //!
 //! Each begins with a frame version (1), its type and its version, all unsigned varints (`AbstractApiMessageSerde`). A
-//! flexible message follows. The schemas are Kafka's `metadata/src/main/resources/common/metadata/*.json`. Left out:
-//! records of delegation tokens, controllers and the migration from ZooKeeper, and transactions of records
+//! flexible message follows. The schemas are Kafka's `metadata/src/main/resources/common/metadata/*.json`. Not
+//! implemented: records for delegation tokens, controllers and the migration from ZooKeeper, and metadata transactions
 //! (KIP-868).
 
 mod decode;
@@ -137,12 +137,12 @@ pub enum MetadataRecord {
     NoOp,
 }
 
-/// The owner of a setting.
+/// The resource that a configuration belongs to.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[allow(missing_docs)]
 pub enum ConfigResource {
     Topic(TopicName),
-    /// A node by its id; an empty text means all brokers.
+    /// A node id, or the empty string for the cluster-wide defaults.
     Broker(String),
     Group(String),
 }
@@ -156,7 +156,7 @@ impl ConfigResource {
         }
     }
 
-    /// Returns the name as requests and records have it.
+    /// Returns the resource name used in requests and records.
     pub fn name(&self) -> &str {
         match self {
             ConfigResource::Topic(name) => name.as_str(),

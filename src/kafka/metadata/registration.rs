@@ -7,20 +7,20 @@ use uuid::Uuid;
 pub mod directory {
     use uuid::Uuid;
 
-    /// The log has no directory for the replica.
+    /// The metadata log records no directory for the replica.
     pub const MIGRATING: Uuid = Uuid::from_u128(0);
     /// The broker must still choose a directory.
     pub const UNASSIGNED: Uuid = Uuid::from_u128(1);
     /// An offline directory.
     pub const LOST: Uuid = Uuid::from_u128(2);
 
-    /// True for the first hundred ids, which no directory has.
+    /// True for the first hundred ids, which are never assigned to a directory.
     pub fn is_reserved(id: Uuid) -> bool {
         id.as_u128() < 100
     }
 }
 
-/// An address of a broker for clients.
+/// One of a broker's advertised listeners.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct BrokerEndpoint {
@@ -53,7 +53,7 @@ pub struct BrokerRegistration {
     pub rack: Option<String>,
     /// True if it may neither lead nor be in an ISR.
     pub fenced: bool,
-    /// True if it gives up its leaderships before it stops.
+    /// True while it hands over its leaderships before shutting down.
     pub in_controlled_shutdown: bool,
     /// The log directories that are online (KIP-858).
     pub directories: Vec<Uuid>,
@@ -106,7 +106,7 @@ pub enum LeaderRecoveryState {
 }
 
 impl LeaderRecoveryState {
-    /// Returns the number in requests and records.
+    /// Returns the value used in requests and records.
     pub fn code(self) -> i8 {
         match self {
             LeaderRecoveryState::Recovered => 0,
@@ -130,7 +130,7 @@ impl LeaderRecoveryState {
 pub struct PartitionImage {
     /// The preferred leader comes first.
     pub replicas: Vec<BrokerId>,
-    /// One for each replica; empty if the log has none.
+    /// The log directory of each replica; empty if the metadata log records none (KIP-858).
     pub directories: Vec<Uuid>,
     pub isr: Vec<BrokerId>,
     /// Replicas that a reassignment removes, and those it adds; all are in `replicas`.
@@ -139,13 +139,13 @@ pub struct PartitionImage {
     /// [`BrokerId::NONE`] if no replica can lead.
     pub leader: BrokerId,
     pub recovery: LeaderRecoveryState,
-    /// Rises with each election, and when replicas are removed.
+    /// Incremented by each election, and when replicas are removed.
     pub leader_epoch: LeaderEpoch,
-    /// Rises with each change.
+    /// Incremented by each change.
     pub partition_epoch: PartitionEpoch,
-    /// Replicas outside the ISR that have all committed records (KIP-966).
+    /// Eligible leader replicas (ELR): replicas outside the ISR that have all committed records (KIP-966).
     pub eligible: Vec<BrokerId>,
-    /// The last eligible replicas. A single entry is the last leader of a partition without one.
+    /// The last known ELR. For a leaderless partition, a single entry is its last known leader.
     pub last_known_eligible: Vec<BrokerId>,
 }
 
@@ -217,7 +217,7 @@ impl PartitionImage {
 #[allow(missing_docs)]
 pub struct PartitionChange {
     pub isr: Option<Vec<BrokerId>>,
-    /// If it is the same leader, only the leader epoch rises.
+    /// Setting the current leader again only bumps the leader epoch.
     pub leader: Option<BrokerId>,
     pub replicas: Option<Vec<BrokerId>>,
     pub removing: Option<Vec<BrokerId>>,

@@ -1,7 +1,9 @@
-//! Scripts with their transcripts, for the tests of state machines.
+//! Transcript tests for state machines.
 //!
 //! A script has one input per line: a verb, names, and options such as `v=3`. The effects of each input are indented
 //! below it. `UPDATE_EXPECT=1 cargo test` writes the effects into the tests, so a new test needs only its inputs.
+//!
+//! `script` parses and runs a script against a [`Player`]. `words` parses and formats durations and error names.
 
 mod script;
 mod words;

@@ -1,18 +1,19 @@
-//! Reads a script, and compares its transcript.
+//! Parses a script, runs it, and compares the effects with the expected transcript.
 
 use std::{collections::BTreeSet, sync::Mutex};
 
 use expect_test::Expect;
 
-/// The transcripts that have differed so far.
+/// The transcripts that have already failed in this process.
 static DIFFERENT: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
-/// A state machine with everything around it that a script needs.
+/// A test driver that feeds script inputs to a state machine.
 pub trait Player: Sized {
-    /// Carries out one input, and returns a line for each effect.
+    /// Executes one input, and returns a line for each effect.
     fn play(&mut self, input: &Input<'_>) -> Vec<String>;
 
-    /// Plays the inputs of a transcript, and fails if their effects are others. Another transcript may follow.
+    /// Runs the inputs of a transcript, and panics if the effects differ. Returns `self`, so that transcripts can be
+    /// chained.
     fn plays(mut self, transcript: Expect) -> Self {
         let script = transcript.data().trim_start_matches('\n').trim_end();
         let indent = script.len() - script.trim_start().len();
@@ -25,7 +26,7 @@ pub trait Player: Sized {
             }
         }
         if played.lines().ne(lines) {
-            // `expect-test` damages a file if it rewrites one transcript twice.
+            // `expect-test` corrupts a source file if it rewrites the same transcript twice.
             let is_first = DIFFERENT.lock().is_ok_and(|mut known| known.insert(script.to_owned()));
             assert!(is_first, "this opening differs, as another test shows:\n{played}");
             transcript.assert_eq(&played);
@@ -36,13 +37,13 @@ pub trait Player: Sized {
 
 /// One line of a script.
 pub struct Input<'a> {
-    /// All words, in their order.
+    /// All whitespace-separated tokens, in order.
     pub words: Vec<&'a str>,
-    /// The first word.
+    /// The first token.
     pub verb: &'a str,
-    /// The other words without `=`.
+    /// The remaining tokens that contain no `=`.
     pub names: Vec<&'a str>,
-    /// The words with `=`.
+    /// The `name=value` tokens.
     pub options: Options<'a>,
 }
 
@@ -61,12 +62,12 @@ impl<'a> Input<'a> {
 pub struct Options<'a>(pub Vec<(&'a str, &'a str)>);
 
 impl<'a> Options<'a> {
-    /// Returns the first value of this name.
+    /// Returns the first value of the option `name`.
     pub fn get(&self, name: &str) -> Option<&'a str> {
         self.0.iter().find(|(known, _)| *known == name).map(|(_, value)| *value)
     }
 
-    /// Returns the number of this name, or `otherwise` if the input has none.
+    /// Parses the option `name` as a number, or returns `otherwise` if it is absent. Panics if it is not a number.
     pub fn number<N: std::str::FromStr>(&self, name: &str, otherwise: N) -> N {
         self.get(name).map_or(otherwise, |value| value.parse().ok().expect("a number"))
     }

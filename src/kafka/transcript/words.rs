@@ -1,10 +1,10 @@
-//! Times and errors as scripts write them.
+//! The notation for durations and error codes in scripts.
 
 use std::time::Duration;
 
 use kafka_protocol::ResponseError;
 
-/// Reads `500ms`, `3s` or `1.2s`.
+/// Parses `500ms`, `3s` or `1.2s`. Panics on anything else.
 pub fn duration(text: &str) -> Duration {
     match text.strip_suffix("ms") {
         Some(ms) => Duration::from_millis(ms.parse().expect("milliseconds")),

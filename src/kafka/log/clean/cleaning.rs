@@ -1,8 +1,8 @@
-//! One cleaning of one log, step by step, on the segments' files and without the log itself.
+//! One cleaner pass over one log. It runs in steps and works on the segment files, without holding the log.
 //!
-//! Departure from Kafka: the last batch of every rewritten segment is kept, without records if necessary. Kafka keeps
-//! only the last batch of a whole cleaning. Thus a segment always ends where the next one begins, and a restart that
-//! finds a half-finished swap knows which segments it replaces.
+//! Departure from Kafka: the last batch of every rewritten segment is kept, emptied if necessary, whereas Kafka keeps
+//! only the last batch of the whole pass. A segment thus always ends where the next one begins, so recovery can work
+//! out which segments an interrupted swap replaces.
 
 use std::ops::Range;
 
@@ -24,14 +24,14 @@ use crate::{
     transactions::marker_in,
 };
 
-/// `log.cleaner.*`
+/// The `log.cleaner.*` settings.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct CleanerLimits {
-    /// `dedupe.buffer.size`
+    /// `dedupe.buffer.size`: memory for the offset map, in bytes.
     pub memory: u64,
-    /// `io.buffer.load.factor`
+    /// `io.buffer.load.factor`: the fraction of that memory which may be filled.
     pub load_factor: f64,
-    /// `io.buffer.size`: bytes read in one step, to within a batch.
+    /// `io.buffer.size`: bytes read per step, rounded up to a whole batch.
     pub step_bytes: u64,
 }
 
@@ -47,7 +47,7 @@ struct Source {
     dirty_from: u32,
 }
 
-/// One compaction of a log, which goes on in steps.
+/// A compaction in progress. Drive it with [`Cleaning::step`].
 pub struct Cleaning {
     disk: Arc<dyn Disk>,
     dir: String,
@@ -56,7 +56,7 @@ pub struct Cleaning {
     now: WallTime,
     first_dirty: Offset,
     upto: Offset,
-    /// Number of the log's truncations when the cleaning began.
+    /// The log's truncation count when the cleaning began.
     truncations: u64,
     sources: Vec<Source>,
     producers: BTreeMap<ProducerId, LastRecord>,
@@ -68,7 +68,7 @@ pub struct Cleaning {
 enum Phase {
     /// Reading the keys of the dirty section.
     Mapping { slot: usize, position: u32 },
-    /// Copying the sources from here on.
+    /// About to copy the next group of sources, which starts at `slot`.
     Copying { slot: usize },
     /// Copying a group of sources into one segment.
     Filling(Filling),
@@ -94,12 +94,11 @@ pub enum Step {
 }
 
 impl Log {
-    /// Begins to clean the segments that `cleanable` names. Returns `None` in three cases:
+    /// Starts cleaning the range that `cleanable` describes. Returns `None` in three cases:
     ///
-    /// - The log is unusable.
-    ///
-    /// - Not all of them are durable. A power loss could take a key's last record after the cleaning removed the
-    ///   others. Kafka accepts this risk, which only the flush after a roll reduces.
+    /// - The log is poisoned.
+    /// - Part of the range is not durable. A power loss could then drop a key's latest record after the cleaner has
+    ///   removed the earlier ones. Kafka accepts this risk, mitigated only by the flush after a roll.
     /// - The log was truncated after `cleanable` was computed.
     pub fn begin_cleaning(
         &self,
@@ -140,8 +139,8 @@ impl Log {
         })
     }
 
-    /// True if the log was not truncated since the cleaning began. Otherwise the caller gives the cleaning up, because
-    /// the truncation may affect segments it has read (`LogCleanerManager.abortAndPauseCleaning`).
+    /// True if the log has not been truncated since the cleaning began. Otherwise the caller must abort the cleaning,
+    /// because the truncation may affect segments it has read (`LogCleanerManager.abortAndPauseCleaning`).
     pub fn is_as_cleaned(&self, cleaning: &Cleaning) -> bool {
         self.flush.truncations() == cleaning.truncations
     }
@@ -153,7 +152,8 @@ impl Cleaning {
         matches!(self.phase, Phase::Copying { .. })
     }
 
-    /// Does a part of the work.
+    /// Performs a bounded amount of work: reads about [`CleanerLimits::step_bytes`], or creates the next output
+    /// segment.
     pub fn step(&mut self) -> Result<Step> {
         let phase = std::mem::replace(&mut self.phase, Phase::Copying { slot: 0 });
         match phase {

@@ -5,7 +5,7 @@ use retrial_protocol::batch::{Record, retain, retain_none};
 use super::{offset_map::OffsetMap, transactions::Role};
 use crate::{prelude::*, producers::LastRecord};
 
-/// One cleaning's rules.
+/// The retention rules of one cleaning.
 pub(super) struct Filter<'a> {
     pub map: &'a OffsetMap,
     /// The last record of each producer whose state is kept.
@@ -69,7 +69,7 @@ impl Filter<'_> {
         Ok(FilteredBatch::Changed(retain(header, &kept, new_horizon)?))
     }
 
-    /// Keeps a marker, and sets when it may be removed.
+    /// Retains a marker and sets its delete horizon, unless it has one.
     fn with_horizon(&self, batch: &Batch) -> Result<FilteredBatch, BatchError> {
         if batch.header.delete_horizon().is_some() {
             return Ok(FilteredBatch::AsItWas);
@@ -86,7 +86,7 @@ impl Filter<'_> {
         header.delete_horizon().is_some_and(|horizon| horizon <= self.now)
     }
 
-    /// True if the batch has the last sequence of its producer, or its last marker if no records are left.
+    /// True if the batch carries its producer's last sequence, or is the last marker of a producer without records.
     fn has_last_record(&self, header: &BatchHeader) -> bool {
         match self.producers.get(&header.producer_id) {
             Some(LastRecord::At(offset)) => header.last_offset() == *offset,

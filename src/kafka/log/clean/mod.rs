@@ -1,18 +1,18 @@
-//! Compaction: the last record of each key stays, at its offset.
+//! Log compaction: retains the latest record of each key, at its original offset.
 //!
-//! After Kafka's `LogCleaner` and `Cleaner`. A cleaning ([`Cleaning`]) has three steps:
+//! Modelled on Kafka's `LogCleaner` and `Cleaner`. A cleaning ([`Cleaning`]) has three phases:
 //!
-//! 1. Map the keys in the section appended since the last cleaning to their last offsets.
-//! 2. Copy all segments up to that section's end, without the outdated records.
-//! 3. Swap the copies in, one by one. `swap.rs` also finishes a swap that a crash interrupted.
+//! 1. Map each key in the dirty section (appended since the last cleaning) to its latest offset.
+//! 2. Copy all segments up to the end of that section, dropping superseded records.
+//! 3. Swap the copies in, one by one. `swap.rs` also completes a swap that a crash interrupted.
 //!
-//! `plan.rs` decides whether a log is worth cleaning. The broker calls a cleaning step by step and performs the syncs.
+//! `plan.rs` decides whether a log is worth cleaning. The broker drives a cleaning step by step and performs the syncs.
 //!
-//! Records of aborted transactions are removed. A marker stays as long as its transaction has a batch, and then for
-//! `delete.retention.ms`, because a slow reader may have read the batches. Nothing at or behind the last stable offset is
-//! cleaned.
+//! Records of aborted transactions are removed. A marker is retained while any batch of its transaction remains, and
+//! then for `delete.retention.ms`, because a slow consumer may already have read those batches. Nothing at or after the
+//! last stable offset is cleaned.
 //!
-//! Departure from Kafka: `cleaning.rs` keeps more empty batches.
+//! Departure from Kafka: `cleaning.rs` retains more empty batches.
 
 mod cleaning;
 mod filter;

@@ -1,4 +1,4 @@
-//! Keys and the last offsets they occur at, in bounded memory: Kafka's `SkimpyOffsetMap`.
+//! A bounded map from each key to its latest offset: Kafka's `SkimpyOffsetMap`.
 //!
 //! The map stores a 128-bit hash of each key, as in Kafka (MD5 there), so the memory limit is a limit on the number of
 //! keys. Kafka allocates all of the memory at once and probes in it. Here the map grows with use, up to the same number
@@ -23,15 +23,15 @@ pub(super) struct OffsetMap {
 pub(super) struct Full;
 
 impl OffsetMap {
-    /// Creates a map that uses the share `load_factor` of `memory` (`log.cleaner.dedupe.buffer.size`).
+    /// Creates a map that may fill the fraction `load_factor` of `memory` bytes (`log.cleaner.dedupe.buffer.size`).
     pub(super) fn new(memory: u64, load_factor: f64) -> Self {
         let slots = memory.min(i32::MAX as u64) / ENTRY_BYTES;
-        // A map without room for one key would never finish a cleaning; Kafka refuses to start.
+        // With a capacity of zero a cleaning would never finish. Kafka fails to start with such a configuration.
         let most = ((slots as f64 * load_factor) as usize).max(1);
         OffsetMap { offsets: BTreeMap::new(), most, latest: Offset(-1) }
     }
 
-    /// Records that `key` occurs at `offset`. As in Kafka, a full map rejects even a key that it has.
+    /// Records that `key` occurs at `offset`. As in Kafka, a full map rejects even a key that it already contains.
     pub(super) fn put(&mut self, key: &[u8], offset: Offset) -> Result<(), Full> {
         if self.offsets.len() >= self.most {
             return Err(Full);

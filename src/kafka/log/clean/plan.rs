@@ -10,30 +10,30 @@ use crate::{
 /// The part of a log that can be cleaned now.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Cleanable {
-    /// All records before it were cleaned.
+    /// Start of the dirty section. All earlier records have been cleaned.
     pub first_dirty: Offset,
     /// Base of the first segment that must not be cleaned yet.
     pub upto: Offset,
-    /// Bytes of the segments before the first dirty one, and from there to `upto`.
+    /// Size of the segments before the first dirty one.
     pub clean_bytes: u64,
-    /// The bytes that no cleaning has read yet.
+    /// Size of the segments from the first dirty one to `upto`.
     pub dirty_bytes: u64,
     /// True if a dirty record has waited longer than `max.compaction.lag.ms`.
     pub overdue: bool,
-    /// True if the last cleaning's end is not in the log, so that cleaning begins at the log's start.
+    /// True if the checkpointed offset was outside the log, so that cleaning restarts from the log start offset.
     pub reset: bool,
     min_ratio: f64,
-    /// Number of the log's truncations.
+    /// The log's truncation count when this was computed.
     pub(super) truncations: u64,
 }
 
 impl Cleanable {
-    /// Returns the share of dirty bytes; the log with the larger share is cleaned first.
+    /// Returns the dirty ratio, from 0 to 1. The log with the highest ratio is cleaned first.
     pub fn ratio(&self) -> f64 {
         self.dirty_bytes as f64 / (self.clean_bytes + self.dirty_bytes) as f64
     }
 
-    /// True if the dirty share is above `min.cleanable.dirty.ratio`, or `max.compaction.lag.ms` has passed.
+    /// True if the dirty ratio is above `min.cleanable.dirty.ratio`, or `max.compaction.lag.ms` has passed.
     pub fn is_due(&self) -> bool {
         self.dirty_bytes > 0 && (self.overdue || self.ratio() > self.min_ratio)
     }

@@ -1,8 +1,9 @@
 //! Replaces segments with a rewritten one, so that a crash at any point leaves the old segments or the new one.
 //!
 //! File names are Kafka's. A copy is called `.cleaned` while it is written, and `.swap` once it is complete and
-//! durable; from then on it counts. The old files become `.deleted`, and last the copy gets its plain name. Each rename
-//! is durable before the next begins. Kafka leaves that to the file system's journal, which keeps renames in order.
+//! durable; from then on recovery completes the swap. The old files become `.deleted`, and finally the copy loses its
+//! suffix. Each rename is durable before the next begins. Kafka leaves that to the file system's journal, which keeps
+//! renames in order.
 
 use crate::prelude::*;
 use crate::{
@@ -23,7 +24,7 @@ pub struct Cleaned {
     segment: Box<Segment>,
     /// The segment's `.txnindex`, which [`Cleaned::store`] writes.
     aborted: Vec<AbortedTransaction>,
-    /// Bases of the segments that it replaces.
+    /// Base offsets of the segments that it replaces.
     replaced: Vec<Offset>,
 }
 
@@ -49,7 +50,7 @@ impl Cleaned {
 
     /// Makes the segment durable under its `.swap` names.
     ///
-    /// A power loss during the swap may take its `.txnindex` alone. That does no harm, because the segment has no records
+    /// A power loss during the swap may lose just its `.txnindex`. That is harmless, because the segment has no records
     /// of aborted transactions.
     pub async fn store(&mut self) -> Result<()> {
         let aborted = std::mem::take(&mut self.aborted);
@@ -67,8 +68,8 @@ impl Cleaned {
         sync_dir(self.disk.as_ref(), &self.dir).await
     }
 
-    /// Removes a stored segment, durably, because its log was truncated meanwhile. A restart before that would put the
-    /// segment in place of newer records.
+    /// Durably removes a stored segment because its log was truncated in the meantime. If the files remained, a restart
+    /// would swap the segment in over newer records.
     pub async fn discard(self) -> Result<()> {
         for suffix in self.segment.suffixes() {
             remove(self.disk.as_ref(), &self.dir, &swap_name(self.segment.base, suffix))?;
@@ -78,7 +79,7 @@ impl Cleaned {
 }
 
 impl Log {
-    /// Uses the stored segment from now on, and renames the files of the segments that it replaces to `.deleted`.
+    /// Adds the stored segment to the log, and renames the files of the segments that it replaces to `.deleted`.
     /// [`Log::is_as_cleaned`] must be true.
     pub fn swap_in(&mut self, cleaned: Cleaned) -> Result<Swap> {
         let Cleaned { disk, dir, mut segment, replaced, .. } = cleaned;
@@ -99,7 +100,7 @@ impl Log {
 }
 
 impl Swap {
-    /// Gives the segment its plain name.
+    /// Durably removes the `.swap` suffix from the segment's files.
     pub async fn finish(self) -> Result<()> {
         let disk = self.disk.as_ref();
         sync_dir(disk, &self.dir).await?;
@@ -112,7 +113,7 @@ impl Swap {
     }
 }
 
-/// Removes the files of a cleaning that was given up before [`Cleaned::store`].
+/// Removes the files of a cleaning that was aborted before [`Cleaned::store`].
 pub fn discard_cleaned(disk: &dyn Disk, dir: &str) -> Result<()> {
     let names = disk.list(dir).map_err(LogError::io("list", dir))?;
     for name in names.iter().filter(|name| name.ends_with(CLEANED)) {
@@ -121,8 +122,8 @@ pub fn discard_cleaned(disk: &dyn Disk, dir: &str) -> Result<()> {
     Ok(())
 }
 
-/// Prepares a directory for loading after a crash: finishes complete swaps and removes all other temporary files. After
-/// `LogLoader.load`.
+/// Prepares a directory for loading after a crash: finishes complete swaps and removes all other temporary files.
+/// Modelled on `LogLoader.load`.
 pub(crate) async fn finish_interrupted(
     disk: &dyn Disk,
     dir: &str,
@@ -167,7 +168,7 @@ fn swap_name(base: Offset, suffix: &str) -> String {
     name_of(base, suffix) + SWAP
 }
 
-/// Returns the plain name of a segment's file, without its directory.
+/// Returns the name of a segment file, without directory or temporary suffix.
 fn name_of(base: Offset, suffix: &str) -> String {
     path_of("", base, suffix)[1..].to_owned()
 }
@@ -197,7 +198,8 @@ fn end_of_swap(disk: &dyn Disk, dir: &str, base: Offset) -> Result<Offset> {
     loop {
         match scan.next() {
             Ok(Some(found)) => end = end.max(found.header.next_offset()),
-            // The file was synced. If the disk lied, recovery truncates the rest.
+            // The file was synced, so it can be corrupt only if the disk lost the sync. Recovery then truncates the
+            // rest.
             Ok(None) | Err(ScanError::Bad(_)) => return Ok(end),
             Err(ScanError::Log(error)) => return Err(error),
         }

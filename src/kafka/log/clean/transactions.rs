@@ -1,5 +1,5 @@
-//! The transactions that a cleaning passes: which batches are aborted, and which markers are still needed. After
-//! `CleanedTransactionMetadata`.
+//! Tracks transactions during a cleaning: which batches are aborted, and which markers are still needed (Kafka's
+//! `CleanedTransactionMetadata`).
 
 use std::collections::BTreeSet;
 
@@ -8,20 +8,20 @@ use crate::{prelude::*, transaction_index::AbortedTransaction};
 /// The role of a batch in its transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Role {
-    /// Its records are committed, or never were part of a transaction.
+    /// Committed or non-transactional records.
     Records,
-    /// Its records are aborted.
+    /// Records of an aborted transaction.
     Aborted,
     /// A marker whose transaction still had a batch, or another control batch.
     NeededMarker,
-    /// A marker whose transaction had no batch any more.
+    /// A marker whose transaction has no batches left.
     SpentMarker,
 }
 
 pub(super) struct CleanedTransactions {
     /// By producer and offset of the marker.
     aborted: BTreeMap<(ProducerId, Offset), AbortedTransaction>,
-    /// The producers that have a batch behind their last marker.
+    /// Producers for which a batch was seen after their last marker.
     begun: BTreeSet<ProducerId>,
 }
 
@@ -41,7 +41,7 @@ impl CleanedTransactions {
             })
     }
 
-    /// Passes the next batch of the log.
+    /// Processes the next batch in offset order, and returns its role.
     pub(super) fn pass(
         &mut self,
         batch: &BatchHeader,
@@ -56,7 +56,7 @@ impl CleanedTransactions {
             };
         }
         if batch.attributes.is_control() {
-            // An earlier cleaning has removed the marker of an empty one.
+            // An empty control batch is a marker whose record an earlier cleaning removed.
             let is_empty = batch.record_count == 0;
             return if is_empty { Role::SpentMarker } else { Role::NeededMarker };
         }

@@ -56,7 +56,7 @@ fn unsound_batches_are_refused() {
     assert_eq!(log.end_offset(), Offset(0));
 }
 
-/// Such a batch would block every consumer behind it.
+/// Such a batch would block every consumer that reaches it.
 #[test]
 fn batches_that_no_consumer_can_read_are_refused() {
     const ATTRIBUTES: usize = 22;
@@ -66,7 +66,7 @@ fn batches_that_no_consumer_can_read_are_refused() {
     let mut refused = |changes: &[(usize, u8)]| {
         let mut bytes = BytesMut::from(&batch(&[b"a", b"b", b"c"])[..]);
         changes.iter().for_each(|(at, value)| bytes[*at] = *value);
-        // Computes the checksum again.
+        // Recomputes the checksum.
         set_max_timestamp(&mut bytes, Timestamp(6));
         log.append(&bytes).unwrap_err()
     };
@@ -118,7 +118,7 @@ fn log_append_time_is_the_leaders() {
     let mut log = Fixture::with(TopicConfig { log_append_time: true, ..config() });
     let info = log.append_at(&batch(&[b"a"]), 7_000).unwrap();
     assert_eq!(info.log_append_time, Timestamp(7_000));
-    // The checksum was computed again.
+    // The checksum was recomputed.
     assert_eq!(log.contents().len(), 1);
     let found = log.find(WantedTime::AtLeast(Timestamp(6_999))).unwrap();
     assert_eq!((found.offset, found.timestamp), (Offset(0), Timestamp(7_000)));

@@ -98,7 +98,7 @@ fn a_consumer_begins_behind_batches_without_records() {
     assert_eq!(shown(&log), [(8, 1)]);
     let begin = |from, upto| log.skip_empty_batches(Offset(from), Offset(upto)).unwrap();
     assert_eq!([begin(0, 9), begin(3, 9), begin(8, 9), begin(9, 9)], [8, 8, 8, 9].map(Offset));
-    // Nothing but empty batches: the last one leads on.
+    // Only empty batches remain: the last one is served so that the consumer advances.
     assert_eq!(begin(0, 8), Offset(6));
 }
 
@@ -282,7 +282,7 @@ fn producers_are_known_after_a_cleaning_and_a_restart() {
     for sequence in 0..20 {
         log.append(&sequenced(sequence, 1)).unwrap();
     }
-    // Another producer outdates this producer's last record.
+    // Another producer supersedes this producer's last record.
     put(&mut log, &[(1, Some("y"))]);
     ripen(&mut log);
     clean(&mut log, 600);

@@ -1,4 +1,4 @@
-//! Compaction of a log with transactions: what is aborted goes, and markers stay as long as they are needed.
+//! Compaction with transactions: aborted records are removed, and markers are retained while they are needed.
 
 use proptest::prelude::*;
 
@@ -51,7 +51,7 @@ fn two_transactions() -> Fixture {
 #[test]
 fn compaction_removes_aborted_records_and_keeps_markers_until_their_horizon() {
     let mut log = two_transactions();
-    // The log has forgotten the producers.
+    // Expire the producers' state.
     log.remove_expired_producers(WallTime(90_000_000));
     ripen(&mut log);
     assert_eq!(batches(&log), "0:k1 1:k2 2:C 3:k1 4:k2 5:A 6:k1 7:C");
@@ -138,7 +138,7 @@ enum Act {
     Clean {
         pause: i64,
     },
-    /// The log forgets the producers, and they begin new epochs.
+    /// The producers' state expires, and they continue with new epochs.
     Forget,
     Reopen,
 }

@@ -55,7 +55,7 @@ pub fn options(recovery_point: i64, shutdown: Shutdown) -> OpenOptions {
     }
 }
 
-/// A log and the disk below it.
+/// A log with its in-memory disk.
 pub struct Fixture {
     pub disk: MemoryDisk,
     pub log: Log,
@@ -113,14 +113,14 @@ impl Fixture {
         Fixture::open(self.disk.clone(), (**self.config()).clone(), &options)
     }
 
-    /// Appends that many batches of one record.
+    /// Appends `batches` single-record batches.
     pub fn fill(&mut self, batches: usize) {
         for _ in 0..batches {
             self.append(&batch(&[b"x"])).unwrap();
         }
     }
 
-    /// Appends that many batches of one record from producer 1, in sequence.
+    /// Appends `batches` single-record batches from producer 1, in sequence.
     pub fn fill_in_sequence(&mut self, batches: i32) {
         for sequence in 0..batches {
             self.append(&sequenced(1, 0, sequence, b"x")).unwrap();
@@ -165,8 +165,7 @@ impl Fixture {
         None
     }
 
-    /// Appends a transactional batch as a leader does that asks the coordinator first, and is told that the transaction is
-    /// open.
+    /// Appends a transactional batch as a leader does after the coordinator has verified the transaction.
     pub fn append_verified(&mut self, batch: &[u8]) -> Result<AppendInfo, AppendError> {
         let header = BatchHeader::parse(batch).unwrap();
         let producer = ProducerIdAndEpoch { id: header.producer_id, epoch: header.producer_epoch };
@@ -202,7 +201,7 @@ impl Fixture {
         self.log.flush_done(pending, result, Instant::default()).unwrap();
     }
 
-    /// Returns the records from `from` on that a `read_committed` consumer shows, as Java's `CompletedFetch` does it.
+    /// Returns the records from `from` on that a `read_committed` consumer delivers, following Java's `CompletedFetch`.
     pub fn read_committed(&self, from: Offset) -> Vec<Record> {
         let upto = self.last_stable_offset();
         let mut aborted = self.aborted_transactions(from, upto).unwrap();

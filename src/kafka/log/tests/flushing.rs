@@ -53,7 +53,7 @@ fn a_record_is_not_acknowledged_before_its_sync() {
     assert_eq!(log.acknowledged_end(), Offset(3));
 }
 
-/// Measured on Apache Kafka 4.4, whose follower syncs within its append, too.
+/// Confirmed on Apache Kafka 4.4, whose follower also syncs as part of the append.
 #[test]
 fn flush_messages_counts_in_a_follower() {
     let mut leader = Fixture::new();

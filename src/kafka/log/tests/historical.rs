@@ -1,4 +1,4 @@
-//! Behaviour of Kafka's logs in other releases: each test fails under the old policy and not under the present one.
+//! Historical bugs of Kafka's log. Each test shows the bug under the old policy, and its absence under the default.
 //! Numbers refer to `scenarios/historical`.
 
 use retrial_env::Env;
@@ -52,8 +52,8 @@ pub async fn flush_due(log: &mut Log) {
     }
 }
 
-/// Runs `story` and a power loss in many worlds, and returns what `seen` finds in the recovered logs. Each world
-/// decides by chance which unsynced pages and names survive.
+/// Runs `story` followed by a power loss under many seeds, and collects what `seen` returns for the recovered logs. The
+/// seed determines which unsynced pages and directory entries survive.
 pub fn after_power_loss<T: Ord>(
     policy: LogPolicy,
     story: impl AsyncFn(&mut Log),
@@ -166,7 +166,7 @@ fn first_sequence(rule: FirstSequenceOnEmptyState) -> Fixture {
     with_policy(LogPolicy { first_sequence_on_empty_state: rule, ..LogPolicy::default() })
 }
 
-/// 28: two batches are on their way to a new partition, and the second arrives first.
+/// 28: two batches are in flight to a new partition, and the second arrives first.
 #[test]
 fn the_first_batch_of_a_new_partition_may_be_shut_out_by_the_second() {
     let (first, second) = (sequenced(7, 0, 0, b"a"), sequenced(7, 0, 1, b"b"));
@@ -235,7 +235,7 @@ fn a_high_watermark_may_be_forgotten_by_a_start() {
     assert_eq!(restored(HighWatermarkCheckpoint::ResetAtStart), [Offset(0), Offset(0)]);
 }
 
-/// 27: the answers to two batches were lost, and the producer sends both again.
+/// 27: the responses to two batches were lost, and the producer retries both.
 #[test]
 fn a_log_that_knows_only_the_last_batch_refuses_the_one_before() {
     let repeated = |window| {

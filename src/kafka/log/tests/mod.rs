@@ -1,5 +1,5 @@
-//! The log on a disk in memory. The `tests/` binary covers crashes, on the simulated disk, except those that do harm
-//! only under an old policy (`historical`).
+//! Tests of the log on an in-memory disk. Crashes on the simulated disk are covered in the top-level `tests/`, except
+//! for those that cause harm only under an old policy (`historical`).
 
 mod appending;
 mod cleaning;
@@ -14,7 +14,7 @@ mod transaction_crashes;
 mod transactions;
 mod trimming;
 
-// The names that several of these files need.
+// Imports shared by the test modules.
 use std::time::Duration;
 
 use retrial_config::{CleanupPolicy, TopicConfig};

@@ -1,4 +1,4 @@
-//! The log against a list of records, under random operations.
+//! Model-based test: under random operations the log must behave like a list of records.
 
 use proptest::{collection::vec, prelude::*};
 

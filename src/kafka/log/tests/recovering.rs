@@ -1,4 +1,4 @@
-//! Opening a log again: after a clean end, after a kill, and with damaged files.
+//! Reopening a log after a clean shutdown, after a kill, and with corrupt files.
 
 use super::*;
 use crate::Cut;

@@ -12,7 +12,7 @@ fn write(log: &mut Log, batch: &Bytes) {
 /// Aborted transactions with their first and last offsets, and the first offsets of open ones.
 type Known = (Vec<(ProducerId, Offset, Offset)>, SortedMap<ProducerId, Offset>);
 
-/// Returns the aborted transactions and the open ones that the log's batches say.
+/// Derives the aborted and open transactions from the log's batches.
 fn written(log: &Log) -> Known {
     let (mut aborted, mut open) = (Vec::new(), SortedMap::new());
     for batch in all_batches(log, 1 << 20) {

@@ -1,4 +1,5 @@
-//! Transactions in a log: the last stable offset, the index of aborted ones, and which batches and markers are refused.
+//! Transactions in a log: the last stable offset, the index of aborted ones, and which batches and markers are
+//! rejected.
 
 use proptest::{collection::vec, prelude::*};
 
@@ -11,7 +12,7 @@ fn pid(id: i64, epoch: i16) -> ProducerIdAndEpoch {
     ProducerIdAndEpoch { id: ProducerId(id), epoch: ProducerEpoch(epoch) }
 }
 
-/// A producer that only this test has: id 1, epoch 0.
+/// The producer with id 1 and epoch 0.
 fn one() -> ProducerIdAndEpoch {
     pid(1, 0)
 }
@@ -68,7 +69,7 @@ fn the_last_stable_offset_waits_for_markers_and_their_replication() {
 fn aborted_transactions_are_found_by_their_records() {
     let small = TopicConfig { segment_bytes: 250, ..config() };
     let mut log = Fixture::with(small);
-    // Two transactions with ends in the order of their beginnings, and one that lasts.
+    // Two transactions that end in the order they began, and one long-running transaction.
     log.append_verified(&transactional(one(), 0, b"0")).unwrap();
     log.append_verified(&transactional(two(), 0, b"1")).unwrap();
     log.mark(one(), Abort).unwrap();
@@ -117,7 +118,7 @@ fn a_transaction_begins_only_after_its_verification() {
     let guard = begin(&mut log, one(), 0, false).unwrap();
     assert_eq!(begin(&mut log, one(), 0, false), Some(guard), "it joins the one under way");
     refused(&mut log, AppendOrigin::Client);
-    // A marker for a transaction without records here arrives before the coordinator's answer.
+    // A marker for a transaction without records here arrives before the coordinator's response.
     log.mark(one(), Abort).unwrap();
     refused(&mut log, AppendOrigin::Verified(guard));
     let next = begin(&mut log, one(), 0, false).unwrap();
@@ -151,7 +152,7 @@ fn a_late_marker_does_not_end_the_verification_of_the_next_transaction() {
     assert!(matches!(old, AppendError::InvalidProducerEpoch { .. }));
 }
 
-/// Otherwise the first batch, whose verification failed, would be out of order for good.
+/// Otherwise the first batch, whose verification failed, would be out of order permanently.
 #[test]
 fn no_batch_overtakes_one_that_is_being_verified() {
     let mut log = Fixture::new();
@@ -213,7 +214,7 @@ fn markers_of_older_epochs_are_refused() {
     mark(4, 7, AppendOrigin::Coordinator).unwrap();
     let zombie = mark(4, 6, AppendOrigin::Coordinator).unwrap_err();
     assert!(matches!(zombie, AppendError::TransactionCoordinatorFenced { current: 7, got: 6, .. }));
-    // The coordinator may repeat it, because it got no answer.
+    // The coordinator may retry the marker if the response was lost.
     for _ in 0..2 {
         mark(5, 7, AppendOrigin::MarkerV2).unwrap();
     }
@@ -353,7 +354,7 @@ impl Model {
         first.map_or(self.high_watermark, |first| first.max(self.start))
     }
 
-    /// Returns the offsets of the records between `from` and `stable` that `read_committed` shows.
+    /// Returns the offsets of the records between `from` and `stable` that `read_committed` delivers.
     fn committed(&self, from: usize, stable: usize) -> Vec<usize> {
         let shows = |offset: &usize| match self.entries[*offset] {
             Entry::Record(0) => true,
@@ -401,7 +402,7 @@ fn apply(log: &mut Fixture, model: &mut Model, step: &Step) {
             log.set_high_watermark(Offset(model.high_watermark as i64));
         }
         Step::Truncate(index) => {
-            // Only what is not committed is ever cut off.
+            // Only uncommitted records are ever truncated.
             let end = at(index, model.high_watermark, end);
             log.truncate_to(Offset(end as i64), NOW).unwrap();
             model.truncate(end);

@@ -237,7 +237,7 @@ fn take_partition_id(input: &mut &[u8]) -> Result<(i32, Uuid), RecordError> {
     Ok((take_i32(input)?, take_id(input)?))
 }
 
-/// A replica begins in epoch -1, and its epoch never falls.
+/// Rejects epochs below -1: a replica starts at epoch -1, and its epoch never decreases.
 fn take_leader_epoch(input: &mut &[u8]) -> Result<i32, RecordError> {
     match take_i32(input)? {
         epoch @ ..-1 => Err(RecordError::LeaderEpoch(epoch)),

@@ -1,4 +1,4 @@
-//! Records survive encoding; their bytes are Kafka's; damage never panics; a snapshot reproduces the image.
+//! Records round-trip and match Kafka's encoding; corrupt input never panics; a snapshot reproduces the image.
 
 use proptest::{collection::vec, option, prelude::*};
 use retrial_security::{
@@ -249,7 +249,7 @@ proptest! {
     }
 }
 
-/// From the schema by hand: frame 1, type 2, version 0, "ab", the id, no tags.
+/// Hand-encoded from the schema: frame 1, type 2, version 0, "ab", the id, no tags.
 #[test]
 fn a_topic_record_has_kafkas_bytes() {
     let record = MetadataRecord::Topic { name: "ab".into(), id: Uuid::from_u128(5) };
@@ -259,7 +259,7 @@ fn a_topic_record_has_kafkas_bytes() {
     assert_eq!(record.encode(), expected);
 }
 
-/// From the schema by hand: partition 1 of topic 5; tag 0 is the new ISR, tag 1 the new leader.
+/// Hand-encoded from the schema: partition 1 of topic 5; tag 0 is the new ISR, tag 1 the new leader.
 #[test]
 fn a_partition_change_has_kafkas_bytes() {
     let change = PartitionChange {
@@ -277,7 +277,8 @@ fn a_partition_change_has_kafkas_bytes() {
     assert_eq!(record.encode(), expected);
 }
 
-/// From the schema by hand, version 2: partition 0 of topic 5 on broker 1 in directory 7, which recovers.
+/// Hand-encoded from the schema, version 2: partition 0 of topic 5 on broker 1 in directory 7, with a recovering
+/// leader.
 #[test]
 fn a_partition_record_has_kafkas_bytes() {
     let image = PartitionImage {
@@ -297,7 +298,7 @@ fn a_partition_record_has_kafkas_bytes() {
     assert_eq!(record.encode(), expected);
 }
 
-/// From the schema by hand: broker 1 in epoch 9 enters its controlled shutdown, which is version 1.
+/// Hand-encoded from the schema: broker 1 in epoch 9 enters its controlled shutdown, which is version 1.
 #[test]
 fn a_registration_change_has_kafkas_bytes() {
     let change = RegistrationChange { enters_controlled_shutdown: true, ..Default::default() };
@@ -307,7 +308,7 @@ fn a_registration_change_has_kafkas_bytes() {
     assert_eq!(record.encode(), expected[..]);
 }
 
-/// From the schema by hand: bob may read topics that begin with `ab` from everywhere.
+/// Hand-encoded from the schema: bob may read topics prefixed with `ab`, from any host.
 #[test]
 fn an_acl_record_has_kafkas_bytes() {
     let acl = Acl {
@@ -328,7 +329,7 @@ fn an_acl_record_has_kafkas_bytes() {
     assert_eq!(record.encode(), expected);
 }
 
-/// From the schema by hand: all users without a quota of their own have `ab` 2.
+/// Hand-encoded from the schema: the default user's quota `ab` is 2.
 #[test]
 fn a_quota_record_has_kafkas_bytes() {
     let value = Some(QuotaValue::new(2.0));

@@ -1,5 +1,4 @@
-//! The encoding of metadata records, that of Kafka's flexible messages: varints, compact texts and arrays, tagged
-//! fields.
+//! Primitives of Kafka's flexible encoding (KIP-482): varints, compact strings and arrays, and tagged fields.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use retrial_protocol::unsigned_varint;
@@ -9,7 +8,7 @@ use uuid::Uuid;
 use super::RecordError;
 pub(super) use retrial_protocol::unsigned_varint::put as put_varint;
 
-/// Checks a count, so that a damaged one cannot allocate more memory than the record's size allows.
+/// Bounds an element count by the remaining input, so that a corrupt count cannot cause a huge allocation.
 fn check_count(count: usize, element: usize, input: &[u8]) -> Result<usize, RecordError> {
     if count > input.len() / element { Err(RecordError::CutOff) } else { Ok(count) }
 }
@@ -63,7 +62,7 @@ pub(super) fn take_nullable_text(input: &mut &[u8]) -> Result<Option<String>, Re
     Ok(Some(text.to_owned()))
 }
 
-/// Writes compact bytes, which look like a string.
+/// Writes compact bytes, which are encoded like a compact string.
 pub(super) fn put_bytes(out: &mut BytesMut, bytes: &[u8]) {
     put_varint(out, bytes.len() as u32 + 1);
     out.put_slice(bytes);
@@ -140,7 +139,7 @@ pub(super) fn take_ids(input: &mut &[u8]) -> Result<Vec<Uuid>, RecordError> {
 pub(super) struct Tags(Vec<(u32, Bytes)>);
 
 impl Tags {
-    /// Adds a field; tags must rise.
+    /// Adds a field. Tags must be added in increasing order.
     pub(super) fn put(&mut self, tag: u32, put: impl FnOnce(&mut BytesMut)) {
         assert!(self.0.last().is_none_or(|(last, _)| *last < tag));
         let mut value = BytesMut::new();
