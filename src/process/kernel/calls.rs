@@ -1,4 +1,4 @@
-//! The table of all system calls: which ones run as always, and who answers the others.
+//! The system call table: which calls pass through to the host kernel, and which handler emulates each of the others.
 
 use retrial_trap::{Call, Filter, Rule};
 use syscalls::Sysno;
@@ -10,12 +10,12 @@ use crate::{
     status::Asked,
 };
 
-/// The first descriptor that this crate keeps. The kernel gives a program lower ones for its files. `select` takes only
-/// numbers below 1024.
+/// The lowest virtual descriptor, that is, one that this crate emulates. Lower numbers are the host kernel's. The value
+/// leaves room below `FD_SETSIZE` (1024), the limit of select(2).
 pub(crate) const FIRST_KEPT: i32 = 600;
 
-/// Returns the rules for the system's filter. Calls that are in no list are held, and reported as an escape. All writes
-/// and syncs are held for a program whose disk is simulated.
+/// Builds the rules of the seccomp filter. A call that is in no list is intercepted, and reported as an escape from the
+/// simulation if it has no handler. With `has_disk`, all writes and syncs are intercepted for the simulated disk.
 pub(crate) fn filter(has_disk: bool) -> Filter {
     let mut rules = Vec::new();
     if !has_disk {
@@ -35,7 +35,7 @@ pub(crate) fn filter(has_disk: bool) -> Filter {
     Filter { rules, first_kept: FIRST_KEPT as u32 }
 }
 
-/// These concern only the process's own memory, its files, or its rights.
+/// Passed through: these affect only the process's own memory, files or credentials.
 const RUN: &[Sysno] = &[
     Sysno::mmap,
     Sysno::munmap,
@@ -124,17 +124,17 @@ const RUN_ON_X86: &[Sysno] = &[
     Sysno::symlink,
 ];
 
-/// These are for this crate if their first argument is a descriptor that it keeps, or a standard stream.
+/// Intercepted if the first argument is a virtual descriptor or a standard stream.
 const ON_A_DESCRIPTOR: &[Sysno] =
     &[Sysno::read, Sysno::readv, Sysno::close, Sysno::ioctl, Sysno::fcntl, Sysno::dup];
 
-/// It has two names.
+/// fstatat(2), whose name depends on the architecture.
 #[cfg(target_arch = "x86_64")]
 const FSTATAT: Sysno = Sysno::newfstatat;
 #[cfg(target_arch = "aarch64")]
 const FSTATAT: Sysno = Sysno::fstatat;
 
-/// These are for this crate only if their first argument is a descriptor that it keeps.
+/// Intercepted only if the first argument is a virtual descriptor.
 const ON_A_FILE: &[Sysno] = &[
     Sysno::lseek,
     Sysno::pread64,
@@ -148,7 +148,8 @@ const ON_A_FILE: &[Sysno] = &[
     Sysno::sync_file_range,
 ];
 
-/// These never wait and take no time, so the shortcut of `trap` may answer them. An interpreter makes thousands of them.
+/// Free calls: they never block, take no virtual time and do not end the thread's turn, so the fast path in `trap` may
+/// handle them in the process itself. An interpreter makes thousands of them at start-up.
 const FREE: &[Sysno] = &[
     Sysno::getpid,
     Sysno::openat,
@@ -166,11 +167,11 @@ pub(crate) fn is_free(number: u32) -> bool {
     FREE.iter().any(|call| call.id() as u32 == number)
 }
 
-/// The last two concern files only.
+/// The last two apply only to regular files.
 const WRITES: &[Sysno] = &[Sysno::write, Sysno::writev, Sysno::pwrite64, Sysno::pwritev];
 const SYNCS: &[Sysno] = &[Sysno::fsync, Sysno::fdatasync];
 
-/// Programs can do without these. What they offer could not be answered in the time of another world.
+/// These fail with `ENOSYS`. They cannot be emulated in virtual time, and programs can do without them.
 const REFUSED: &[Sysno] = &[
     Sysno::io_uring_setup,
     Sysno::io_uring_enter,
@@ -182,7 +183,7 @@ const REFUSED: &[Sysno] = &[
     Sysno::pidfd_open,
 ];
 
-/// As the kernel tells it: 20 less than this is 0.
+/// The raw result of getpriority(2) for a nice value of 0: the system call returns `20 - nice`.
 const USUAL_PRIORITY: i64 = 20;
 
 /// Returns the name of a call, for messages.
@@ -191,7 +192,8 @@ pub(crate) fn name(number: u32) -> String {
 }
 
 impl Kernel {
-    /// Answers a call of the thread that has the turn. A call that waited is answered again when its wait may be over.
+    /// Dispatches a system call of the current thread to its handler. A blocked call is dispatched again whenever it
+    /// may be able to complete.
     #[allow(clippy::too_many_lines, reason = "a table: one line for each call")]
     pub(crate) fn answer(&mut self, call: &Call) -> Result<Reply, Errno> {
         let Some(name) = Sysno::new(call.number as usize) else { return self.escape(call) };
@@ -217,7 +219,8 @@ impl Kernel {
             Sysno::gettid => Ok(Reply::Value(self.thread().number.into())),
             Sysno::getppid => Ok(Reply::Value(self.parent_number())),
             Sysno::set_tid_address => self.set_tid_address(call),
-            // A new thread's first calls: it must not run beside the one that started it.
+            // These are a new thread's first calls. Intercepting them stops it from running concurrently with its
+            // creator.
             Sysno::set_robust_list | Sysno::rt_sigprocmask => Ok(Reply::Run),
             Sysno::rseq => Err(Errno(libc::ENOSYS)),
             Sysno::clone => self.clone_process(call),
@@ -313,7 +316,7 @@ impl Kernel {
         }
     }
 
-    /// Answers the calls that newer processors do not have any more.
+    /// Dispatches the legacy calls that x86-64 has and newer architectures lack.
     #[cfg(target_arch = "x86_64")]
     fn answer_old(&mut self, name: Sysno, call: &Call) -> Option<Result<Reply, Errno>> {
         Some(match name {
@@ -345,7 +348,7 @@ impl Kernel {
         })
     }
 
-    /// Lets the system carry out a call that nothing here can answer, and says so.
+    /// Passes a call without a handler through to the host kernel, and reports the loss of determinism.
     fn escape(&mut self, call: &Call) -> Result<Reply, Errno> {
         let name = name(call.number);
         self.observer.escaped(&format!("made the system call {name}, which is not simulated"));

@@ -1,4 +1,4 @@
-//! The computer as a program sees it: one processor, 4 GiB, and the same files under `/proc` and `/sys` everywhere.
+//! The hardware that a program sees: one CPU, 4 GiB of memory, and the same `/proc` and `/sys` on every host.
 
 use std::path::PathBuf;
 
@@ -12,18 +12,18 @@ use crate::{
     status::Asked,
 };
 
-/// The memory that every machine has, in bytes.
+/// The memory of every machine, in bytes.
 const MEMORY: u64 = 4 << 30;
 
-/// The files under `/proc/self` that say only what the process itself has decided.
+/// The entries of `/proc/self` that reveal nothing about the host and can be passed through.
 const OF_ITS_OWN: [&str; 6] = ["auxv", "cmdline", "environ", "exe", "fd", "maps"];
 
-/// Each path at which a program finds another file than this computer's begins with one of these.
+/// The prefixes of all paths that may be emulated.
 pub(crate) const MADE_UP: [&str; 5] = ["/dev/", "/etc/", "/proc", "/sys", JVMS];
 
-/// The file that a program finds at a path.
+/// What a program finds at a path.
 enum Content {
-    /// This computer's file.
+    /// The host's file.
     Real,
     Missing,
     Random,
@@ -31,17 +31,17 @@ enum Content {
 }
 
 impl Kernel {
-    /// Opens a file, with the arguments of `openat`.
+    /// open(2) and openat(2).
     pub fn open(&mut self, asked: Asked) -> Result<Reply, Errno> {
         let flags = asked.flags;
         let named = self.path(asked)?;
-        // Without `//` and `/./`.
+        // Normalises `//` and `/./`.
         let path: PathBuf = named.components().collect();
         if let Some(kept) = descriptor_at(&path).filter(|number| !self.is_of_system(*number)) {
             return self.open_again(kept, flags);
         }
         let path = path.to_string_lossy();
-        // The semaphores of glibc are there only for a moment.
+        // glibc's semaphore files are short-lived, so they are not reported.
         if path.starts_with("/dev/shm/") && !path.starts_with("/dev/shm/sem.") {
             self.observer.escaped(&format!("opened {path}, which it shares with this computer"));
         }
@@ -89,8 +89,8 @@ impl Kernel {
         })
     }
 
-    /// Returns any other file under `/proc`. The system's own count what this computer does, such as the bytes that a
-    /// process had to read because they were in no cache.
+    /// Emulates the remaining files in `/proc`. The real ones leak host state, such as the number of bytes that missed
+    /// the page cache.
     fn of_process(&self, path: &str) -> Content {
         let number = self.process().number;
         let by_name = path.strip_prefix("/proc/self/");
@@ -112,7 +112,7 @@ impl Kernel {
         })
     }
 
-    /// Tells the machine's name.
+    /// uname(2): reports the simulated machine's host name and a fixed kernel release.
     pub fn uname(&mut self, call: &Call) -> Result<Reply, Errno> {
         const FIELD: usize = 65;
         let mut names = vec![0; 6 * FIELD];
@@ -127,7 +127,7 @@ impl Kernel {
         Ok(Reply::Value(0))
     }
 
-    /// Writes `struct sysinfo`: the time since the start, loads, memory, and the number of processes.
+    /// sysinfo(2): uptime, load averages, memory and the number of processes.
     pub fn sysinfo(&mut self, call: &Call) -> Result<Reply, Errno> {
         let uptime = self.clock_page().monotonic / 1_000_000_000;
         let processes = self.processes.len() as u64;
@@ -136,7 +136,7 @@ impl Kernel {
         Ok(Reply::Value(0))
     }
 
-    /// Every machine has one processor.
+    /// sched_getaffinity(2): every machine has one CPU.
     pub fn sched_getaffinity(&mut self, call: &Call) -> Result<Reply, Errno> {
         let [_, size, mask, ..] = call.arguments;
         if size < 8 {

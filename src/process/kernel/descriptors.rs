@@ -1,4 +1,4 @@
-//! The open descriptors that this crate keeps for a process: pipes, counters, sockets, and files with a content of their own.
+//! Virtual file descriptors: pipes, eventfds, timerfds, sockets and emulated files.
 
 use retrial_env::Lock;
 use std::{
@@ -19,37 +19,37 @@ use crate::{
     udp::Udp,
 };
 
-/// The most bytes that a pipe holds, as in Linux.
+/// The capacity of a pipe in bytes, Linux's default (pipe(7)).
 pub(crate) const PIPE_BYTES: usize = 64 << 10;
 
-/// The most objects that a program may have open, so that one that leaks them ends with an error.
+/// The limit on open objects, so that a program that leaks descriptors gets `ENFILE`.
 const MOST_OBJECTS: usize = 20_000;
 
 /// The number of standard streams.
 const STANDARD: u64 = 3;
 
-/// An open object, by its position in [`Objects`].
+/// The index of an open object in [`Objects`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct ObjectId(usize);
 
-/// The object that a descriptor stands for.
+/// The object that a virtual descriptor refers to.
 pub(crate) enum Object {
     /// Standard output or standard error.
     Output(Output),
-    /// Random bytes without end.
+    /// `/dev/random` or `/dev/urandom`.
     Random,
-    /// A file that every machine has.
+    /// An emulated read-only file, such as `/proc/meminfo`.
     Text(Text),
-    /// One end of a pipe, or of a pair of sockets.
+    /// One end of a pipe or socket pair.
     End(End),
-    /// A number that one thread raises and another one takes (`eventfd`).
+    /// eventfd(2).
     Counter(Counter),
-    /// A clock that can be waited for (`timerfd`).
+    /// timerfd_create(2).
     Timer(Timer),
     Epoll(Epoll),
     Tcp(Box<Tcp>),
     Udp(Udp),
-    /// It never has anything to tell (`inotify`).
+    /// A stub that never becomes readable: an inotify(7) instance, or an `AF_UNIX` socket from socket(2).
     Silent,
 }
 
@@ -64,17 +64,17 @@ impl Text {
     }
 }
 
-/// Bytes on their way from one end to the other.
+/// The buffer of a pipe, or of one direction of a socket pair.
 #[derive(Default)]
 pub(crate) struct Queue {
     pub bytes: VecDeque<u8>,
-    /// True if nobody writes any more.
+    /// True once the write end is closed.
     pub is_finished: bool,
-    /// True if nobody reads any more.
+    /// True once the read end is closed.
     pub is_abandoned: bool,
-    /// How often bytes came.
+    /// The number of writes, for edge-triggered epoll.
     pub arrivals: u64,
-    /// How often they were taken.
+    /// The number of reads, for edge-triggered epoll.
     pub departures: u64,
 }
 
@@ -97,7 +97,7 @@ impl Drop for End {
 
 pub(crate) struct Counter {
     pub value: u64,
-    /// True if a reader takes one instead of all.
+    /// `EFD_SEMAPHORE`: a read decrements the counter instead of resetting it.
     pub is_semaphore: bool,
     pub arrivals: u64,
 }
@@ -105,13 +105,13 @@ pub(crate) struct Counter {
 #[derive(Default)]
 pub(crate) struct Timer {
     pub clock: u64,
-    /// When it ends next, on the machine's clock.
+    /// The next expiration, in nanoseconds on the machine's clock; `None` if disarmed.
     pub deadline: Option<u64>,
-    /// The time from one end to the next; 0 for a single end.
+    /// The period in nanoseconds; 0 for a one-shot timer.
     pub interval: u64,
 }
 
-/// An object with what all of its descriptors share.
+/// An open file description (open(2)): the state that duplicated descriptors share.
 pub(crate) struct Opened {
     pub object: Object,
     pub is_nonblocking: bool,
@@ -123,19 +123,19 @@ pub(crate) struct Objects {
     list: Vec<Option<Opened>>,
 }
 
-/// A process's descriptor of an object.
+/// An entry in a process's descriptor table.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Descriptor {
     pub object: ObjectId,
     pub closes_on_exec: bool,
 }
 
-/// The descriptors of a process that this crate keeps. The system has all others.
+/// A process's table of virtual descriptors. All others belong to the host kernel.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Descriptors(BTreeMap<i32, Descriptor>);
 
 impl Objects {
-    /// Makes the two output streams, which are the first two objects.
+    /// Creates the table with stdout and stderr as its first two objects.
     pub fn new() -> Self {
         let streams = [Output::Normal, Output::Error].map(|stream| {
             let object = Object::Output(stream);
@@ -148,7 +148,7 @@ impl Objects {
         self.list.get_mut(id.0)?.as_mut()
     }
 
-    /// Adds an object without a descriptor.
+    /// Adds an object that no descriptor refers to yet.
     pub fn add(&mut self, object: Object, is_nonblocking: bool) -> Result<ObjectId, Errno> {
         let opened = Some(Opened { object, is_nonblocking, references: 0 });
         if let Some(free) = self.list.iter().position(Option::is_none) {
@@ -162,7 +162,7 @@ impl Objects {
         Ok(ObjectId(self.list.len() - 1))
     }
 
-    /// Notes that a new process has these descriptors, too.
+    /// Adds a reference for each descriptor that a child inherits.
     pub fn share(&mut self, descriptors: &Descriptors) {
         for descriptor in descriptors.0.values() {
             if let Some(opened) = self.get(descriptor.object) {
@@ -171,7 +171,7 @@ impl Objects {
         }
     }
 
-    /// Forgets one descriptor of the object. Returns the object with its last one.
+    /// Drops one reference to the object, and returns the object if that was the last.
     fn release(&mut self, id: ObjectId) -> Option<Object> {
         let opened = self.get(id)?;
         opened.references -= 1;
@@ -186,7 +186,7 @@ impl Objects {
         self.list[id.0].take().map(|opened| opened.object)
     }
 
-    /// Returns when the next timer ends that a thread may wait for.
+    /// Returns the earliest expiration of any timerfd.
     pub fn next_timer(&self) -> Option<u64> {
         let timers = self.list.iter().flatten().filter_map(|opened| match &opened.object {
             Object::Timer(timer) => timer.deadline,
@@ -212,7 +212,7 @@ impl Descriptors {
         self.0.get_mut(&number)
     }
 
-    /// Returns the lowest free number from `from` on that this crate may give.
+    /// Returns the lowest unused virtual descriptor that is at least `from`.
     fn free(&self, from: i32) -> i32 {
         let mut free = from.max(FIRST_KEPT);
         while self.0.contains_key(&free) {
@@ -221,7 +221,7 @@ impl Descriptors {
         free
     }
 
-    /// Removes the descriptors that another program does not get.
+    /// Closes the descriptors that have `FD_CLOEXEC`, and returns their objects.
     pub fn close_on_exec(&mut self) -> Vec<ObjectId> {
         self.close_where(|_, descriptor| descriptor.closes_on_exec)
     }
@@ -248,13 +248,13 @@ impl Descriptors {
 }
 
 impl Kernel {
-    /// Returns the object of a descriptor; `EBADF` if this crate keeps none of that number.
+    /// Looks up a virtual descriptor; `EBADF` if it is not open.
     pub fn object(&mut self, number: u64) -> Result<ObjectId, Errno> {
         let descriptor = self.process().descriptors.get(number as i32);
         Ok(descriptor.ok_or(Errno(libc::EBADF))?.object)
     }
 
-    /// True if the system has this descriptor, and not this crate.
+    /// True if the descriptor belongs to the host kernel.
     pub fn is_of_system(&self, number: u64) -> bool {
         let number = number as i32;
         (0..FIRST_KEPT).contains(&number) && self.process().descriptors.get(number).is_none()
@@ -264,7 +264,7 @@ impl Kernel {
         self.objects.get(id).expect("an object lives as long as its descriptors")
     }
 
-    /// Gives the process a descriptor of a new object. `flags` are those of `open`.
+    /// Adds an object and returns a new descriptor for it. `flags` are those of open(2).
     pub fn open_object(&mut self, object: Object, flags: u64) -> Result<Reply, Errno> {
         let flags = flags as i32;
         let id = self.objects.add(object, flags & libc::O_NONBLOCK != 0)?;
@@ -272,14 +272,14 @@ impl Kernel {
         Ok(Reply::Value(number.into()))
     }
 
-    /// Gives the process another descriptor of the same object. `flags` are those of `open`.
+    /// Returns a new descriptor for the object of an existing one. `flags` are those of open(2).
     pub fn open_again(&mut self, number: u64, flags: u64) -> Result<Reply, Errno> {
         let object = self.object(number)?;
         let closes_on_exec = flags as i32 & libc::O_CLOEXEC != 0;
         Ok(Reply::Value(self.describe(object, closes_on_exec, FIRST_KEPT).into()))
     }
 
-    /// Gives the process a descriptor of this object, from this number on.
+    /// Allocates the lowest unused virtual descriptor that is at least `from` for the object.
     fn describe(&mut self, object: ObjectId, closes_on_exec: bool, from: i32) -> i32 {
         self.opened(object).references += 1;
         let descriptors = &mut self.process_mut().descriptors;
@@ -288,7 +288,7 @@ impl Kernel {
         number
     }
 
-    /// Writes the numbers of two new descriptors, as `pipe` and `socketpair` do.
+    /// Opens two objects and stores their descriptors at `at`, as pipe(2) and socketpair(2) do.
     pub fn open_both(&mut self, ends: [Object; 2], flags: u64, at: u64) -> Result<Reply, Errno> {
         let mut address = at;
         for end in ends {
@@ -316,7 +316,7 @@ impl Kernel {
             self.release_all(vec![closed.object]);
         }
         match number {
-            // The system has a descriptor of this number, too.
+            // The host kernel has a descriptor with this number too.
             0..FIRST_KEPT => Ok(Reply::Run),
             _ if closed.is_some() => Ok(Reply::Value(0)),
             _ => Err(Errno(libc::EBADF)),
@@ -342,7 +342,7 @@ impl Kernel {
         if self.is_of_system(call.arguments[0]) {
             return Ok(Reply::Run);
         }
-        // Older programs close a standard stream, and expect the next descriptor in its place.
+        // Older programs close a standard stream and expect dup(2) to reuse its number.
         let process = self.process().id;
         match (0..STANDARD).find(|number| !files::is_open(process, *number)) {
             Some(free) => self.dup_to(call, free, 0),
@@ -350,7 +350,7 @@ impl Kernel {
         }
     }
 
-    /// `dup2` and `dup3`: gives a descriptor this number, and closes what had it before.
+    /// dup2(2) and dup3(2).
     pub fn dup_to(&mut self, call: &Call, to: u64, flags: u64) -> Result<Reply, Errno> {
         let from = call.arguments[0];
         let number = to as i32;

@@ -1,4 +1,4 @@
-//! Says where programs can run.
+//! The fallback for platforms on which system calls cannot be intercepted.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use retrial_env::{BoxFuture, Env};
 
 use crate::{Ending, Names, Observer, Program};
 
-/// Ends at once: only Linux lets somebody else answer system calls.
+/// Fails immediately: intercepting system calls requires Linux on x86-64 or ARM.
 #[expect(clippy::unused_async, reason = "it is async on Linux")]
 pub async fn run(
     _env: &Env,

@@ -2,7 +2,7 @@
 
 use std::io;
 
-/// An error number, as `errno` has it.
+/// An error number from errno(3).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Errno(pub i32);
 

@@ -1,6 +1,6 @@
-//! Files: where a program may write, and how a simulated disk takes part in that.
+//! Host files: where a program may write, and how its writes and syncs reach the simulated disk.
 //!
-//! This module also reads what Linux tells of a process under `/proc`.
+//! Also reads the state of real processes from the host's `/proc` (proc(5)).
 #![allow(clippy::disallowed_methods, reason = "the real system's own files")]
 
 use std::{
@@ -17,11 +17,11 @@ use crate::{
     kernel::{Kernel, On, Reply, Wait},
 };
 
-/// The beginning of the folder in which each user's JVMs have a file for tools such as `jps`. A new JVM looks at all of
-/// them, so its run would depend on the others.
+/// The prefix of the per-user directory in which JVMs publish performance data for tools such as `jps`. A starting JVM
+/// scans it, so its run would depend on the host's other JVMs.
 pub(crate) const JVMS: &str = "/tmp/hsperfdata_";
 
-/// Makes that folder, because a JVM does something else where it is missing.
+/// Creates the [`JVMS`] directory, because a JVM takes another code path if it is missing.
 pub(crate) fn make_folder_of_jvms() {
     let users = fs::read_to_string("/etc/passwd").unwrap_or_default();
     let own = rustix::process::geteuid().as_raw().to_string();
@@ -29,18 +29,19 @@ pub(crate) fn make_folder_of_jvms() {
     let mut lines = users.lines().map(|line| line.split(':').collect::<Vec<_>>());
     let user = lines.find(|fields| fields.get(2) == Some(&&*own));
     if let Some(user) = user.and_then(|fields| fields.first().copied()) {
-        // It is there after the first JVM of the user.
+        // It already exists if the user has ever run a JVM.
         let _ = fs::create_dir(format!("{JVMS}{user}"));
     }
 }
 
-/// Returns where a program may write: in its folder, into files that keep nothing, and in memory that processes share.
+/// Returns the paths that a program may write to: its working directory, data sinks such as `/dev/null`, and shared
+/// memory.
 pub(crate) fn writable(folder: &Path) -> Vec<PathBuf> {
     let others = ["/dev/null", "/dev/full", "/dev/zero", "/dev/shm"];
     [folder.to_owned()].into_iter().chain(others.map(PathBuf::from)).collect()
 }
 
-/// Returns the descriptor for which a path such as `/dev/stdout` stands.
+/// Returns the descriptor that a path such as `/dev/stdout` refers to.
 pub(crate) fn descriptor_at(path: &Path) -> Option<u64> {
     match path.to_str()? {
         "/dev/stdin" => Some(0),
@@ -50,19 +51,19 @@ pub(crate) fn descriptor_at(path: &Path) -> Option<u64> {
     }
 }
 
-/// True if the system has this descriptor of the process.
+/// True if the descriptor is open in the host kernel.
 pub(crate) fn is_open(process: Pid, descriptor: u64) -> bool {
     fs::read_link(format!("/proc/{process}/fd/{descriptor}")).is_ok()
 }
 
-/// Returns the number of the system call in which a thread sleeps; `None` if it computes, or waits for a disk.
+/// Returns the system call in which a thread is blocked; `None` if it is running or waiting for disk I/O.
 pub(crate) fn sleeps_in(process: Pid, thread: Pid) -> Option<u32> {
     status_of(process, thread).find("State:\tS")?;
     let call = fs::read_to_string(format!("/proc/{process}/task/{thread}/syscall")).ok()?;
     call.split(' ').next()?.parse().ok()
 }
 
-/// Returns the file behind an address, by its number, and the place in it; `None` if no other process can share it.
+/// Returns the inode and file offset that back an address; `None` unless it is in a shared mapping.
 pub(crate) fn shared_memory(process: Pid, address: u64) -> Option<(u64, u64)> {
     let maps = fs::read_to_string(format!("/proc/{process}/maps")).ok()?;
     // `7f20a000-7f20b000 rw-s 00000000 00:1b 42 /dev/shm/queue`
@@ -79,16 +80,17 @@ pub(crate) fn shared_memory(process: Pid, address: u64) -> Option<(u64, u64)> {
     })
 }
 
-/// Returns the CPU time that a process has taken; zero if it has ended.
+/// Returns the CPU time that a process has used; zero if it has exited.
 pub(crate) fn cpu_time(process: Pid) -> Duration {
     let text = fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
-    // The name, in parentheses, may have spaces. The times are the 12th and 13th number behind it, in hundredths.
+    // `comm` is in parentheses and may contain spaces. `utime` and `stime` are the 12th and 13th fields after it, in
+    // ticks of 10 ms.
     let numbers = text.rsplit(')').next().unwrap_or_default().split(' ').skip(12).take(2);
     let ticks: u64 = numbers.filter_map(|number| number.parse::<u64>().ok()).sum();
     Duration::from_millis(10 * ticks)
 }
 
-/// Returns how many bytes a program has written into a folder. Links lead out of it.
+/// Returns the total size of the files below a directory, in bytes. Symbolic links are not followed.
 pub(crate) fn size_of(folder: &Path) -> u64 {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let sizes = entries.map(|entry| match entry.metadata() {
@@ -103,43 +105,43 @@ fn status_of(process: Pid, thread: Pid) -> String {
     fs::read_to_string(format!("/proc/{process}/task/{thread}/status")).unwrap_or_default()
 }
 
-/// Returns a set of signals that a status has under this name, a bit for each.
+/// Parses a signal mask, such as `SigBlk`, from `/proc/PID/status`.
 fn signals(status: &str, name: &str) -> u64 {
     let line = status.lines().find_map(|line| line.strip_prefix(name));
     u64::from_str_radix(line.unwrap_or_default().trim(), 16).unwrap_or(0)
 }
 
-/// True if the set of this name has the signal.
+/// True if the named mask contains the signal.
 fn has_signal(status: &str, set: &str, signal: i32) -> bool {
     signal > 0 && signals(status, set) >> (signal - 1) & 1 == 1
 }
 
-/// Returns the signals that have come, and that no thread has taken yet, a bit for each.
+/// Returns the mask of signals that are pending for the thread or its process.
 pub(crate) fn pending_signals(process: Pid, thread: Pid) -> u64 {
     let status = status_of(process, thread);
     signals(&status, "SigPnd:") | signals(&status, "ShdPnd:")
 }
 
-/// True if a signal with a handler has come, and no thread has taken it yet.
+/// True if a signal with a handler is pending.
 pub(crate) fn has_pending_signal(process: Pid, thread: Pid) -> bool {
     let caught = signals(&status_of(process, thread), "SigCgt:");
     pending_signals(process, thread) & caught != 0
 }
 
-/// The effect of a signal on a process.
+/// The effect of a signal on a process, from its disposition and the thread's mask (signal(7)).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Handling {
     /// A handler runs in this thread.
     Caught,
     Ignored,
-    /// The thread does not take it now.
+    /// The thread's mask blocks it.
     Blocked,
-    /// It ends the process.
+    /// It terminates the process.
     Deadly,
 }
 
 impl Handling {
-    /// Returns what a signal does if this thread gets it.
+    /// Returns the effect of delivering the signal to this thread.
     pub fn of(process: Pid, thread: Pid, signal: i32) -> Handling {
         let status = status_of(process, thread);
         let is_harmless =
@@ -165,7 +167,7 @@ impl Kernel {
         Ok(fs::read_link(format!("/proc/{}/fd/{file}", self.process().id))?)
     }
 
-    /// Lets the system write into a file, unless the simulated disk under it does not take the bytes.
+    /// Passes a write to a host file through, unless the simulated disk fails it.
     pub fn write_file(&mut self, call: &Call, length: usize) -> Result<Reply, Errno> {
         let path = self.path_of(call.arguments[0])?;
         match self.observer.refuses(&path, length) {
@@ -174,7 +176,7 @@ impl Kernel {
         }
     }
 
-    /// Syncs a file as the simulated disk does, if it is on one.
+    /// fsync(2) and fdatasync(2). If the file is on a simulated disk, blocks until that disk has synced it.
     pub fn sync(&mut self, call: &Call) -> Result<Reply, Errno> {
         let file = call.arguments[0];
         if !self.is_of_system(file) {
@@ -201,7 +203,7 @@ impl Kernel {
     }
 }
 
-/// Reads a part of a file that a process has open.
+/// Reads from a file that another process has open, without moving its file offset.
 pub(crate) fn read_open_file(
     process: Pid,
     descriptor: i32,

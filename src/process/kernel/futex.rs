@@ -1,4 +1,4 @@
-//! Futexes: how threads wait for each other, below all locks and queues of all languages.
+//! futex(2), the primitive below the locks and condition variables of all language runtimes.
 
 use retrial_trap::{Call, Pid};
 
@@ -8,20 +8,20 @@ use crate::{
     kernel::{Kernel, On, Reply, Thread, ThreadState, Wait},
 };
 
-/// The size of the smallest page of memory.
+/// The smallest page size, in bytes.
 const PAGE: u64 = 4096;
 
-/// Where threads wait for each other: an address in the memory of a process.
+/// Identifies a futex word by its process and virtual address.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Place {
     pub process: Pid,
     pub address: u64,
-    /// True if the program may have the same memory at another address, or in another process.
+    /// True without `FUTEX_PRIVATE_FLAG`: the word may also be mapped at another address or in another process.
     pub may_be_shared: bool,
 }
 
 impl Place {
-    /// True if both are the same memory. Asks the system only where it must, because that lists all of a process's memory.
+    /// True if both refer to the same word. Reading `/proc/PID/maps` is expensive, so the cheap checks come first.
     fn is(self, other: Place) -> bool {
         if self.process == other.process && self.address == other.address {
             return true;
@@ -35,12 +35,12 @@ impl Place {
     }
 }
 
-/// A thread waits at this place for somebody who wakes one of these bits.
+/// A thread's wait on a futex word, with its `FUTEX_WAIT_BITSET` mask.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Futex {
     pub place: Place,
     bits: u32,
-    /// Counts the waits of the program, because the first to come is the first to be woken.
+    /// A sequence number, so that waiters are woken in FIFO order.
     turn: u64,
 }
 
@@ -81,19 +81,19 @@ impl Kernel {
                 let others = if also { timeout as i32 as usize } else { 0 };
                 woken + self.wake(self.place(second, operation), ANY, others)
             }
-            // Locks that inherit priorities. glibc then says that it has none.
+            // Priority-inheritance futexes. On `ENOSYS`, glibc reports them as unsupported.
             _ => return Err(Errno(libc::ENOSYS)),
         };
         Ok(Reply::Value(number as i64))
     }
 
-    /// Returns the place behind an address of the thread whose turn it is.
+    /// Identifies the futex word at an address of the current thread.
     fn place(&self, address: u64, operation: i32) -> Place {
         let may_be_shared = operation & libc::FUTEX_PRIVATE_FLAG == 0;
         Place { process: self.thread().process, address, may_be_shared }
     }
 
-    /// Reads a deadline on one of the program's clocks.
+    /// Reads the absolute timeout of `FUTEX_WAIT_BITSET`; `None` for a null pointer.
     fn absolute(&self, address: u64, operation: i32) -> Result<Option<u64>, Errno> {
         if address == 0 {
             return Ok(None);
@@ -120,7 +120,7 @@ impl Kernel {
         Ok(Reply::Wait(Wait { on: On::Futex(futex), deadline, late }))
     }
 
-    /// Wakes up to `count` threads that wait at the place, the longest waiting first, and returns their number.
+    /// Wakes up to `count` waiters in FIFO order, and returns how many it woke.
     pub fn wake(&mut self, place: Place, bits: u32, count: usize) -> usize {
         let mut waiting: Vec<(u64, &mut Thread)> = Vec::new();
         for thread in &mut self.threads {
@@ -139,7 +139,7 @@ impl Kernel {
         waiting.len()
     }
 
-    /// Lets up to `count` threads wait at another place.
+    /// Moves up to `count` waiters to another futex word.
     fn requeue(&mut self, from: Place, to: Place, count: usize) -> usize {
         let futexes = self.threads.iter_mut().filter_map(|thread| match &mut thread.state {
             ThreadState::Waiting(_, Wait { on: On::Futex(futex), .. }) => Some(futex),
@@ -149,10 +149,10 @@ impl Kernel {
         here.take(count).map(|futex| futex.place = to).count()
     }
 
-    /// Carries out the operation of `FUTEX_WAKE_OP` on a number, and compares what it was.
+    /// Applies the operation of `FUTEX_WAKE_OP` to a word, and returns the result of the comparison with its old value.
     fn change(&mut self, address: u64, operation: u32) -> Result<bool, Errno> {
         let before = self.read_int(address)?;
-        // Twelve bits each, with a sign.
+        // `oparg` and `cmparg` are signed 12-bit fields.
         let mut argument = (operation as i32) << 8 >> 20;
         let compared = (operation as i32) << 20 >> 20;
         if operation >> 28 & 8 != 0 {

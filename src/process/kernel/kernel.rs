@@ -1,4 +1,4 @@
-//! The processes and threads of a program, and whose turn it is.
+//! The scheduler: the processes and threads of a program, and which thread runs next.
 
 use std::{
     future::Future,
@@ -28,71 +28,73 @@ use crate::{
     time::{CALL, LocalClock},
 };
 
-/// The size to which a program may write a file.
+/// The limit on the size of a file, in bytes (`RLIMIT_FSIZE`).
 const LARGEST_FILE: u64 = 1 << 30;
 
-/// The most that a program may write into its folder.
+/// The limit on the size of the working directory, in bytes.
 pub(crate) const LARGEST_FOLDER: u64 = 2 << 30;
 
-/// After so many calls its folder is looked at.
+/// The size of the working directory is checked once in this many calls.
 const CALLS_BETWEEN_LOOKS: u64 = 200_000;
 
-/// How many free calls a thread may make in one turn. One that waits for a file must let time pass, and the others run.
+/// The budget of free calls per turn. It is finite so that a thread that polls for a file lets time advance and other
+/// threads run.
 pub(crate) const FREE_CALLS: u64 = 1_000;
 
-/// How often a computing program is looked at, in real time.
+/// How often the watchdog checks a program that makes no calls, in real time.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// A thread that sleeps for so many looks waits for another one, which cannot run before it.
+/// A thread that is blocked in the host kernel for this many checks is considered deadlocked: it waits for a thread
+/// that cannot be scheduled before it yields.
 const LOOKS_AT_A_SLEEPER: u32 = 3;
 
-/// The CPU time that a program may take between two calls. One that needs more would hold up its whole world.
+/// The limit on CPU time between two intercepted calls. The whole simulation waits meanwhile.
 const LONGEST_TURN: Duration = Duration::from_secs(10);
 
-/// How long a thread may sit in a call that runs as always, such as reading a slow disk.
+/// The limit on the real time of a passed-through call, such as a read from a slow disk.
 const LONGEST_CALL: Duration = Duration::from_secs(60);
 
-/// The next thing that happens to a thread after a call.
+/// The outcome of a system call handler.
 #[derive(Clone, Debug)]
 pub(crate) enum Reply {
-    /// It goes on with this result, or with a negative error number.
+    /// Return this value, or a negated error number.
     Value(i64),
-    /// The system carries the call out.
+    /// Pass the call through to the host kernel.
     Run,
-    /// The same, and a thread or process is born.
+    /// Pass the call through; it creates a thread or process.
     Bear(Birth),
-    /// It learns how this child has ended.
+    /// Reap this child and return its exit status.
     Bury(Pid),
-    /// The system loads another program.
+    /// Pass `execve` through and prepare the new image.
     Load,
-    /// The thread ends.
+    /// Terminate the thread (`exit`).
     Leave,
-    /// The process ends.
+    /// Terminate the process (`exit_group`).
     Exit,
-    /// The thread waits. Its call is answered again when its wait may be over.
+    /// Block the thread. The call is dispatched again whenever it may be able to complete.
     Wait(Wait),
 }
 
-/// Why a thread waits.
+/// What a blocked thread is waiting for.
 #[derive(Clone, Debug)]
 pub(crate) struct Wait {
     pub on: On,
-    /// When it stops waiting, on this machine's clock.
+    /// The timeout, in nanoseconds on the machine's clock.
     pub deadline: Option<u64>,
-    /// The result of its call at the deadline.
+    /// The call's result if it times out.
     pub late: i64,
 }
 
-/// The event that a thread waits for, apart from its deadline.
+/// The event that wakes a blocked thread before its deadline.
 #[derive(Clone, Debug)]
 pub(crate) enum On {
-    /// Only time.
+    /// None: the thread sleeps until its deadline.
     Time,
-    /// Another thread wakes it.
+    /// A futex wake.
     Futex(Futex),
-    /// Anything that a descriptor can tell.
+    /// A change in the readiness of any descriptor.
     News,
-    /// The end of a child process.
+    /// The exit of a child process.
     Child,
     /// A signal.
     Signal,
@@ -100,41 +102,41 @@ pub(crate) enum On {
 
 #[derive(Debug)]
 pub(crate) enum ThreadState {
-    /// It runs, in the program or in the system.
+    /// Executing user code or a passed-through call.
     Running,
-    /// It has made a call that is not answered yet.
+    /// Stopped in an intercepted call that has not been handled yet.
     Called(Call),
-    /// It can go on when its turn comes.
+    /// Runnable: its call has been handled, and it waits for its turn.
     Ready(Call, Reply),
     Waiting(Call, Wait),
-    /// It goes on when this child process has loaded its program or has ended (`vfork`).
+    /// Suspended by vfork(2) until this child execs or exits.
     Lent(Pid),
 }
 
 #[derive(Debug)]
 pub(crate) struct Thread {
-    /// The system's number.
+    /// The host's thread id.
     pub id: Pid,
-    /// The number that the program sees.
+    /// The virtual thread id, which the program sees.
     pub number: i32,
     pub process: Pid,
     pub state: ThreadState,
-    /// Where the kernel clears the thread's number when it has ended; 0 for nowhere.
+    /// The `clear_child_tid` address, which the kernel zeroes when the thread exits; 0 if there is none.
     pub clears: u64,
-    /// How long it has run, in nanoseconds.
+    /// Its virtual CPU time, in nanoseconds.
     pub busy: u64,
-    /// When it made its last call, on this machine's clock.
+    /// The time of its last call, in nanoseconds on the machine's clock.
     pub called_at: u64,
     /// When it was created, on the same clock.
     pub started_at: u64,
-    /// Why it waits so far, while its call is answered again.
+    /// The previous wait, set while a blocked call is dispatched again, so that the call keeps its deadline.
     pub earlier: Option<Wait>,
-    /// The list of its last `poll`, which is not read again while it waits.
+    /// The `pollfd` array of its last poll(2), cached while it is blocked.
     pub polled: Vec<u8>,
 }
 
 impl Thread {
-    /// Lets a waiting thread go on with this result.
+    /// Makes a blocked thread runnable, with this result for its call.
     pub fn end_wait(&mut self, result: i64) {
         if let ThreadState::Waiting(call, _) = self.state {
             self.state = ThreadState::Ready(call, Reply::Value(result));
@@ -147,17 +149,17 @@ pub(crate) struct Process {
     pub number: i32,
     pub parent: Option<Pid>,
     pub descriptors: Descriptors,
-    /// True if it has ended, and its parent has not asked for it yet.
+    /// True for a zombie: it has exited but has not been reaped.
     pub has_ended: bool,
 }
 
-/// How long a program has not made a call, in real time. Looked at once in [`LOOK_EVERY`].
+/// Detects a program that has stopped making intercepted calls. Checked every [`LOOK_EVERY`] of real time.
 #[derive(Default)]
 struct Patience {
     looks: u32,
-    /// At how many of the last looks its thread slept in a call that is not held.
+    /// The number of consecutive checks that found the running thread blocked in the host kernel.
     asleep: u32,
-    /// The CPU time of the program at the first look.
+    /// The program's CPU time at the first check.
     computed: Option<Duration>,
 }
 
@@ -183,58 +185,60 @@ impl Patience {
     }
 }
 
-/// The system calls of one program, answered in the time of its machine. As a future, it completes when the program ends.
+/// The simulated kernel of one program: handles its system calls in the time of its machine. As a future, it completes
+/// when the program exits.
 pub(crate) struct Kernel {
     pub env: Env,
     pub host: String,
     pub names: Arc<Names>,
     pub observer: Arc<dyn Observer>,
     pub supervisor: Supervisor,
-    /// There from the first child on. The system itself ends the first process with this one.
+    /// Started with the first child process. Until then, `PR_SET_PDEATHSIG` is enough to kill the program when this
+    /// process dies.
     pub warden: Option<Warden>,
-    /// In the order in which they began.
+    /// In order of creation.
     pub processes: Vec<Process>,
     pub threads: Vec<Thread>,
-    /// The thread whose call is answered now.
+    /// The index of the current thread, whose call is being handled.
     turn: usize,
-    /// Threads and processes that were started and have not made a call yet.
+    /// Threads and processes that have been cloned but have not made a call yet.
     pub births: Vec<Birth>,
     pub next_number: i32,
-    /// How often a thread has waited for another one.
+    /// The number of futex waits so far, which orders the waiters.
     pub waits: u64,
-    /// How many connections and ports the program has had.
+    /// The last connection number and ephemeral port that were allocated.
     pub connections: u64,
     pub ports: u16,
     pub clock: LocalClock,
     pub objects: Objects,
-    /// True if something changed that a waiting thread may wait for.
+    /// True if blocked calls must be retried because something they may wait for has changed.
     pub news: bool,
     /// Wakes this future.
     waker: Waker,
-    /// The syncs of a simulated disk that threads wait for.
+    /// Syncs in progress on the simulated disk, by thread.
     pub syncs: Vec<(Pid, BoxFuture<'static, io::Result<()>>)>,
-    /// The numbers that the program draws.
+    /// The source of the program's random bytes.
     pub random: ChaCha8Rng,
-    /// Decides whose turn it is.
+    /// Picks the next thread to run.
     schedule: ChaCha8Rng,
     pause: Option<BoxFuture<'static, ()>>,
     farewell: Option<BoxFuture<'static, ()>>,
     was_asked_to_end: bool,
     pub alarms: Vec<Alarm>,
     exit: Option<Exit>,
-    /// Where the program may write, without links in the path.
+    /// The canonical path of the working directory, where the program may write.
     pub folder: PathBuf,
     pub own_files: OwnFiles,
     printed: Printed,
     calls: u64,
 }
 
-/// Why a program cannot go on.
+/// Why a program cannot continue.
 #[derive(Debug)]
 pub(crate) enum Stop {
-    /// It broke a limit. The sentence begins with "it".
+    /// It exceeded a limit. The message is a sentence that begins with "it".
     Limit(String),
-    /// The system failed.
+    /// A call to the host kernel failed.
     System(Errno),
 }
 
@@ -250,7 +254,7 @@ impl From<io::Error> for Stop {
     }
 }
 
-/// Docker forbids it by default.
+/// Reported if address space layout randomisation cannot be disabled, which Docker's default profile forbids.
 const OTHER_ADDRESSES: &str = "has other addresses in each run, because this container forbids the system call \
                                personality (docker run --security-opt seccomp=unconfined allows it)";
 
@@ -358,12 +362,12 @@ impl Kernel {
         found.expect("a thread's process lives as long as it")
     }
 
-    /// Returns the waker of this future, for what a thread may wait for.
+    /// Returns this future's waker, to be registered with whatever a thread blocks on.
     pub fn waker(&self) -> Waker {
         self.waker.clone()
     }
 
-    /// Runs the program until all of its threads wait.
+    /// Runs the program until it exits or all of its threads are blocked.
     fn work(&mut self) -> Result<Poll<Ending>, Stop> {
         loop {
             self.settle()?;
@@ -371,7 +375,7 @@ impl Kernel {
                 return Ok(Poll::Ready(self.ending(exit)));
             }
             if !self.observer.is_alive() {
-                // The machine has stopped, and drops this future soon.
+                // The machine has stopped and will drop this future shortly.
                 return Ok(Poll::Pending);
             }
             self.answer_calls();
@@ -414,7 +418,7 @@ impl Kernel {
         }
     }
 
-    /// Waits, in real time, until no thread runs any more.
+    /// Blocks, in real time, until every thread has stopped in an intercepted call.
     fn settle(&mut self) -> Result<(), Stop> {
         let mut patience = Patience::default();
         let mut has_run = false;
@@ -442,7 +446,7 @@ impl Kernel {
         Ok(())
     }
 
-    /// True if the call takes no time, and its thread goes on.
+    /// True if this is a free call within the turn's budget, so that its thread continues without rescheduling.
     fn keeps_turn(&self, call: &Call) -> bool {
         self.supervisor.free_calls() > 0 && calls::is_free(call.number)
     }
@@ -480,7 +484,7 @@ impl Kernel {
         Ok(())
     }
 
-    /// Takes the thread or process that was started and has not been seen yet.
+    /// Matches an unknown thread id with a pending clone and registers the new thread.
     fn born(&mut self, id: Pid) -> Result<(), Errno> {
         let mut births = self.births.iter();
         let place = births.position(|birth| birth.id.is_none_or(|known| known == id));
@@ -488,7 +492,7 @@ impl Kernel {
         self.bring_up(birth, id)
     }
 
-    /// Notes what time the program has reached by looking at its clocks.
+    /// Advances the local clock by the time that the program's vDSO clock reads and its call have taken.
     fn read_clocks(&mut self) {
         let reached = LocalClock::from_program(self.supervisor.clock());
         let passed = self.clock.worked_until(reached);
@@ -504,15 +508,15 @@ impl Kernel {
         }
     }
 
-    /// Passes on what the program prints.
+    /// Forwards the program's output to the observer.
     pub fn print(&mut self, output: Output, bytes: &[u8]) {
         self.printed.add(bytes);
         let by = Writer { process: self.process().number, thread: self.thread().number };
         self.observer.printed(by, output, bytes);
     }
 
-    /// Answers all new calls, in the order of the threads. After a birth there are two, and the order in which they came
-    /// is chance.
+    /// Handles all new calls in thread order. After a clone there are two, and their arrival order is not
+    /// deterministic.
     fn answer_calls(&mut self) {
         for index in 0..self.threads.len() {
             if let ThreadState::Called(call) = self.threads[index].state {
@@ -542,7 +546,7 @@ impl Kernel {
         self.threads[index].state = state;
     }
 
-    /// Ends the waits whose time has come, and asks again where something may have changed.
+    /// Times out expired waits, and retries blocked calls that may now complete.
     fn end_waits(&mut self) {
         let now = self.clock.now;
         let news = std::mem::take(&mut self.news);
@@ -563,7 +567,7 @@ impl Kernel {
         }
     }
 
-    /// Draws the thread that goes on.
+    /// Picks a runnable thread at random.
     fn choose(&mut self) -> Option<usize> {
         let threads = self.threads.iter().enumerate();
         let ready = threads.filter(|(_, thread)| matches!(thread.state, ThreadState::Ready(..)));
@@ -575,7 +579,7 @@ impl Kernel {
         }
     }
 
-    /// Lets a thread go on.
+    /// Resumes a runnable thread by completing its call.
     fn resume(&mut self, index: usize) -> Result<(), Errno> {
         self.turn = index;
         let thread = &mut self.threads[index];
@@ -585,7 +589,7 @@ impl Kernel {
             unreachable!("only a ready thread is chosen");
         };
         self.supervisor.set_clock(self.clock_page());
-        // After the other replies two threads may run, and which one calls first is chance.
+        // After any other outcome two threads may run at once, and which of them calls first is not deterministic.
         let runs_alone = matches!(reply, Reply::Value(_) | Reply::Run);
         self.supervisor.set_free_calls(if runs_alone { FREE_CALLS } else { 0 });
         self.supervisor.set_process_number(self.process().number);
@@ -603,23 +607,23 @@ impl Kernel {
         Ok(())
     }
 
-    /// Returns what the program's clocks show now.
+    /// Returns the current state of the program's clocks.
     pub fn clock_page(&self) -> ClockPage {
         self.clock.page(self.env.clock.as_ref())
     }
 
-    /// Waits until the first deadline, or for the network.
+    /// Waits for the earliest deadline or for network activity.
     fn idle(&mut self) -> Poll<()> {
         if self.news {
             return Poll::Ready(());
         }
         let now = self.clock.now;
         self.observer.idles(&mut self.threads.iter().filter_map(|thread| thread.timer(now)));
-        // Everything that a thread waits for has registered the waker when its call was answered.
+        // Each blocked call registered the waker when it was handled.
         self.pause_until(self.next_deadline().unwrap_or(u64::MAX))
     }
 
-    /// Returns when the next wait, timer or alarm ends.
+    /// Returns the earliest deadline of any wait, timerfd or alarm.
     pub fn next_deadline(&self) -> Option<u64> {
         let deadlines = self.threads.iter().filter_map(|thread| match &thread.state {
             ThreadState::Waiting(_, wait) => wait.deadline,
@@ -629,7 +633,7 @@ impl Kernel {
         deadlines.chain(self.objects.next_timer()).chain(alarms).min()
     }
 
-    /// Lets the world's time go on until `time` on this machine's clock.
+    /// Yields to the simulation until `time` on the machine's clock.
     fn pause_until(&mut self, time: u64) -> Poll<()> {
         self.clock.catch_up(self.env.clock.as_ref());
         if self.env.clock.now().as_nanos() >= time {
@@ -647,7 +651,7 @@ impl Kernel {
         result
     }
 
-    /// Asks the program to end if its machine wants that.
+    /// Sends `SIGTERM` once the machine has requested a shutdown.
     fn look_at_farewell(&mut self) -> Result<(), Errno> {
         let Some(farewell) = &mut self.farewell else { return Ok(()) };
         if farewell.as_mut().poll(&mut Context::from_waker(&self.waker)).is_ready() {
@@ -658,12 +662,12 @@ impl Kernel {
         Ok(())
     }
 
-    /// Notes how the program has ended.
+    /// Records the program's exit status.
     pub fn end(&mut self, exit: Exit) {
         self.exit = Some(exit);
     }
 
-    /// Fills a part of the program's memory with random bytes.
+    /// Returns `length` bytes from the program's random stream.
     pub fn draw(&mut self, length: usize) -> Vec<u8> {
         let mut bytes = vec![0; length];
         self.random.fill_bytes(&mut bytes);
@@ -677,7 +681,7 @@ impl Future for Kernel {
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Ending> {
         let kernel = self.get_mut();
         kernel.waker = context.waker().clone();
-        // The source of the wake-up may have news.
+        // Whatever woke this future may have made a descriptor ready.
         kernel.news = true;
         kernel.date_written_files();
         kernel.clock.catch_up(kernel.env.clock.as_ref());

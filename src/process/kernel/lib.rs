@@ -1,31 +1,33 @@
-//! Runs real programs on the machines of any world: in its time, on its network, with its random numbers.
+//! A simulated Linux kernel that runs unmodified programs deterministically.
 //!
-//! `trap` holds each system call of a program that waits, tells the time, draws a random number or uses the network.
-//! This crate answers it as Linux does, with what `env` gives a machine. So a program cannot tell whether its world is
-//! simulated, and the same seed gives the same run.
+//! `retrial-trap` intercepts every system call that blocks, reads a clock, returns random bytes or uses the network.
+//! This crate emulates those calls with the clock, network and random streams of an `Env`, so the same seed gives the
+//! same run. All other calls pass through to the host kernel. [`run`] is the entry point.
 //!
-//! - **One thread runs at a time**, until its next held call that is no look at a file and no `getpid`. Then the seed
-//!   chooses who goes on (`kernel`).
-//! - **Time passes only while all threads wait**, and a little with each call and each look at a clock, because work
-//!   takes time (`time`).
-//! - **Files are real.** A program may write only in its own folder. Their times, numbers and order are
-//!   those of the world (`status`). Files that would show this computer, such as `/proc/meminfo`, have the same content
-//!   everywhere (`computer`).
-//! - **Addresses are made up**: each machine has one, and a small resolver answers for their names (`names`).
+//! - **One thread runs at a time**, until its next intercepted call. The seed then picks the next thread. File lookups
+//!   and `getpid` are *free calls*, which do not end the turn.
+//! - **Time advances while all threads are blocked**, and by a small fixed cost for each system call and clock read.
+//! - **Files are real**, and a program may write only to its working directory. Timestamps, inode numbers and directory
+//!   order are virtualised. Files that would reveal the host, such as `/proc/meminfo`, are emulated.
+//! - **IP addresses are virtual**: each machine has one, and a built-in DNS server resolves host names.
 //!
-//! | file | calls |
+//! | module | contents |
 //! |---|---|
-//! | `run` | starts a program; `elsewhere` says that only Linux can |
-//! | `warden` | ends it if this process is killed |
-//! | `meter` | measures what it costs this process |
-//! | `calls` | the table of all calls: who answers which |
-//! | `kernel` | processes and threads, and whose turn it is |
-//! | `processes`, `signals` | `clone`, `execve`, `exit`, `wait4`; `kill` |
-//! | `futex`, `time` | waiting for another thread, or for a time |
-//! | `quiet` | the calls that a process may answer itself while its other threads wait |
-//! | `descriptors` | what a process has open |
-//! | `streams`, `polling` | `read` and `write`; `poll`, `select` and `epoll` |
-//! | `sockets`, `tcp`, `udp` | the network |
+//! | `program` | the public types: what to run, how it ended, and the [`Observer`] |
+//! | `run`, `elsewhere` | the entry point on Linux, and the stub for other platforms |
+//! | `calls` | the system call table: filter rules and dispatch |
+//! | `kernel` | the scheduler and the resource limits |
+//! | `processes`, `signals` | clone(2), execve(2), exit(2), wait4(2); kill(2), setitimer(2) |
+//! | `futex`, `time` | futex(2); clocks and sleeps |
+//! | `quiet` | calls without side effects, which a process handles on its fast path |
+//! | `descriptors` | the descriptor table: dup(2), close(2), fcntl(2) |
+//! | `streams`, `polling` | read(2) and write(2) on pipes, eventfds and timerfds; poll(2), select(2), epoll(7) |
+//! | `sockets`, `tcp`, `udp`, `names` | the socket calls, both transports, and DNS |
+//! | `files`, `status` | writes and fsync(2); stat(2) and getdents(2) |
+//! | `computer` | open(2), uname(2) and the emulated files in `/proc`, `/sys` and `/etc` |
+//! | `memory`, `errno` | access to the caller's memory; error numbers |
+//! | `warden` | kills the program if this process dies |
+//! | `meter` | measures the overhead of supervision |
 
 #[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "elsewhere nobody asks for names"))]
 mod names;

@@ -1,25 +1,25 @@
-//! Reads and writes the memory of the process whose call is answered.
+//! Reads and writes the memory of the calling process. A bad address gives `EFAULT`.
 
 use crate::{errno::Errno, kernel::Kernel};
 
-/// The longest path that Linux takes.
+/// `PATH_MAX`.
 const LONGEST_PATH: usize = 4096;
 
-/// Most paths are shorter, and each page of another process's memory takes its time.
+/// Tried first: most paths are shorter, and reading another process's memory costs time per page.
 const USUAL_PATH: usize = 256;
 
-/// A part of a program's memory: its address and length in bytes.
+/// A buffer in the program's memory (`struct iovec`).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Part {
     pub address: u64,
     pub length: usize,
 }
 
-/// The most parts that one call may name (`IOV_MAX`).
+/// `IOV_MAX`.
 const MOST_PARTS: u64 = 1024;
 
 impl Kernel {
-    /// Reads exactly this many bytes.
+    /// Reads exactly `length` bytes.
     pub fn read_bytes(&self, address: u64, length: usize) -> Result<Vec<u8>, Errno> {
         let mut bytes = vec![0; length];
         self.fill(address, &mut bytes)?;
@@ -38,14 +38,14 @@ impl Kernel {
         written.map_err(|_| Errno(libc::EFAULT))
     }
 
-    /// Reads numbers of 64 bits.
+    /// Reads an array of 64-bit words.
     pub fn read_numbers<const N: usize>(&self, address: u64) -> Result<[u64; N], Errno> {
         let bytes = self.read_bytes(address, 8 * N)?;
         let (numbers, _) = bytes.as_chunks::<8>();
         Ok(std::array::from_fn(|index| u64::from_ne_bytes(numbers[index])))
     }
 
-    /// Writes numbers of 64 bits.
+    /// Writes an array of 64-bit words.
     pub fn write_numbers(&self, address: u64, numbers: &[u64]) -> Result<(), Errno> {
         let bytes: Vec<u8> = numbers.iter().flat_map(|number| number.to_ne_bytes()).collect();
         self.write_bytes(address, &bytes)
@@ -63,7 +63,7 @@ impl Kernel {
         self.write_bytes(address, &number.to_ne_bytes())
     }
 
-    /// Reads a path, up to its zero.
+    /// Reads a NUL-terminated path.
     pub fn read_path(&self, address: u64) -> Result<Vec<u8>, Errno> {
         let process = self.thread().process;
         for room in [USUAL_PATH, LONGEST_PATH] {
@@ -78,7 +78,7 @@ impl Kernel {
         Err(Errno(libc::ENAMETOOLONG))
     }
 
-    /// Reads a list of parts of memory (`struct iovec`).
+    /// Reads an array of `struct iovec`.
     pub fn read_parts(&self, address: u64, count: u64) -> Result<Vec<Part>, Errno> {
         if count > MOST_PARTS {
             return Err(Errno(libc::EINVAL));
@@ -93,7 +93,7 @@ impl Kernel {
         Ok(parts.collect())
     }
 
-    /// Reads all bytes of these parts, up to a limit.
+    /// Concatenates the contents of the buffers, up to `limit` bytes.
     pub fn gather(&self, parts: &[Part], limit: usize) -> Result<Vec<u8>, Errno> {
         let mut bytes = Vec::new();
         for part in parts {
@@ -103,7 +103,7 @@ impl Kernel {
         Ok(bytes)
     }
 
-    /// Writes bytes into these parts, one after the other.
+    /// Fills the buffers in order.
     pub fn scatter(&self, parts: &[Part], mut bytes: &[u8]) -> Result<(), Errno> {
         for part in parts {
             let (now, later) = bytes.split_at(part.length.min(bytes.len()));

@@ -1,6 +1,6 @@
-//! Measures the CPU time that this process spends on a program: on its start, its held calls and its end.
+//! Measures the CPU time that this process spends supervising a program: start-up, intercepted calls and teardown.
 //!
-//! `RETRIAL_LOG=retrial_kernel::meter=debug` logs it when the program has ended or was killed.
+//! `RETRIAL_LOG=retrial_kernel::meter=debug` logs it when the program exits or is killed.
 
 use std::{
     pin::Pin,
@@ -18,7 +18,7 @@ struct Metered<F> {
     spent: Duration,
 }
 
-/// Runs the future, and measures it if the log asks for that.
+/// Runs the future, and measures it if debug logging is enabled.
 pub(crate) async fn metered<F: Future>(future: F) -> F::Output {
     let future = Box::pin(future);
     if !tracing::enabled!(Level::DEBUG) {

@@ -1,37 +1,36 @@
-//! Gives machines addresses, and answers questions for their names as a name server does.
+//! Assigns IP addresses to machines and resolves their host names over DNS.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use retrial_env::Address;
 
-/// The names of all machines that a program can reach. Each has the address 10.0.x.y, by its position.
+/// The hosts that a program can reach. Each gets an address 10.0.x.y from its position in the list.
 #[derive(Clone, Debug, Default)]
 pub struct Names {
     hosts: Vec<String>,
-    /// Further names of a machine's port: `kafka:9092` for `b1:9092`.
+    /// Pairs of an alias and its target, such as `kafka:9092` and `b1:9092`.
     aliases: Vec<(Address, Address)>,
 }
 
-/// The name that each machine has for itself.
 const LOCALHOST: &str = "localhost";
 
-/// The parts of a question for a name (RFC 1035).
+/// The layout of a DNS query (RFC 1035).
 const HEADER_BYTES: usize = 12;
 const TYPE_A: u16 = 1;
 const CLASS_INTERNET: u16 = 1;
-/// The bits of an answer: it is one, recursion was wanted, and is available.
+/// The header flags of a response: QR, RD and RA.
 const ANSWER: u16 = 0x8180;
 const NO_SUCH_NAME: u16 = 3;
-/// How long an answer may be kept, in seconds.
+/// The TTL of a record, in seconds.
 const LIFETIME: u32 = 60;
 
 impl Names {
-    /// Makes addresses for these machines.
+    /// Assigns addresses to these hosts.
     pub fn new(hosts: impl IntoIterator<Item = String>) -> Names {
         Names { hosts: hosts.into_iter().collect(), aliases: Vec::new() }
     }
 
-    /// Adds another name for a port of a machine. It may be a port of `localhost`, or of an address such as 192.168.1.5.
+    /// Adds an alias for a host and port. The alias may use `localhost` or an IP address such as 192.168.1.5.
     pub fn add_alias(&mut self, alias: Address, of: Address) {
         let host = &alias.host;
         let is_name = host != LOCALHOST && host.parse::<IpAddr>().is_err();
@@ -59,14 +58,14 @@ impl Names {
         Some(Ipv4Addr::from(0x0a00_0000 + number / 250 * 256 + number % 250 + 1))
     }
 
-    /// Returns the name of the machine with this address.
+    /// Returns the name of the machine with this address; `None` if there is none.
     pub fn host_at(&self, address: IpAddr) -> Option<&str> {
         let mut hosts = self.hosts.iter();
         let found = hosts.find(|host| self.address_of(host).map(IpAddr::V4) == Some(address));
         found.map(String::as_str)
     }
 
-    /// Returns the machine of an address, as `env` names it; `None` if no machine has it.
+    /// Translates a socket address to the `env` address of a machine, following aliases; `None` if no machine has it.
     pub(crate) fn machine_at(&self, address: SocketAddr) -> Option<Address> {
         let ip = plain(address.ip());
         let written = Address::new(ip.to_string(), address.port());
@@ -83,7 +82,7 @@ impl Names {
         Some(alias.map_or(named, |(_, of)| of.clone()))
     }
 
-    /// Returns the name whose address a DNS query asks for, if no machine has it.
+    /// Returns the name in a DNS query for an A record, if that name is unknown.
     pub(crate) fn unknown_name(&self, query: &[u8]) -> Option<String> {
         let (name, end) = name_at(query, HEADER_BYTES)?;
         let name = name.trim_end_matches('.');
@@ -91,7 +90,7 @@ impl Names {
         (is_unknown && number_at(query, end)? == TYPE_A).then(|| name.to_owned())
     }
 
-    /// Answers a question to a name server; `None` if it is none.
+    /// Builds the response to a DNS query; `None` if the query is malformed.
     pub(crate) fn answer(&self, question: &[u8]) -> Option<Vec<u8>> {
         let (name, end) = name_at(question, HEADER_BYTES)?;
         let kind = number_at(question, end)?;
@@ -105,7 +104,7 @@ impl Names {
         }
         answer.extend(&question[HEADER_BYTES..end + 4]);
         if let Some(given) = given {
-            // The name is that of the question.
+            // A compression pointer to the name in the question section.
             answer.extend([0xc0, HEADER_BYTES as u8]);
             answer.extend(TYPE_A.to_be_bytes());
             answer.extend(CLASS_INTERNET.to_be_bytes());
@@ -117,7 +116,7 @@ impl Names {
     }
 }
 
-/// Returns an IPv4 address that is written as an IPv6 address as what it is.
+/// Converts an IPv4-mapped IPv6 address to IPv4.
 pub(crate) fn plain(address: IpAddr) -> IpAddr {
     match address {
         IpAddr::V6(six) => six.to_ipv4_mapped().map_or(address, IpAddr::V4),
@@ -130,7 +129,7 @@ fn number_at(message: &[u8], at: usize) -> Option<u16> {
     Some(u16::from_be_bytes([bytes[0], bytes[1]]))
 }
 
-/// Returns the name at this position, and where it ends.
+/// Parses the domain name at this offset, and returns it with the offset after it.
 fn name_at(message: &[u8], mut at: usize) -> Option<(String, usize)> {
     let mut name = String::new();
     loop {

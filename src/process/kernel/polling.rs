@@ -1,4 +1,4 @@
-//! Waiting for several descriptors at once: `poll`, `select` and `epoll`.
+//! I/O multiplexing: poll(2), select(2) and epoll(7).
 
 use std::task::Context;
 
@@ -16,7 +16,7 @@ const ERROR: u32 = libc::EPOLLERR as u32;
 const HANG_UP: u32 = libc::EPOLLHUP as u32;
 const PEER_FINISHED: u32 = libc::EPOLLRDHUP as u32;
 
-/// The size of the kernel's `struct epoll_event`, and where its data begin. It is packed on x86 alone.
+/// The size of `struct epoll_event` and the offset of its `data`. The struct is packed only on x86-64.
 #[cfg(target_arch = "x86_64")]
 const EVENT: (usize, usize) = (12, 4);
 #[cfg(not(target_arch = "x86_64"))]
@@ -27,15 +27,15 @@ const EVENT: (usize, usize) = (16, 8);
 pub(crate) struct Readiness {
     /// The `EPOLL*` bits.
     pub events: u32,
-    /// Changes whenever there is something new, for those who want to be told only once.
+    /// Changes with every new event, which is how `EPOLLET` detects an edge.
     pub edge: u64,
 }
 
-/// A set of descriptors that a program watches.
+/// An epoll instance.
 #[derive(Default)]
 pub(crate) struct Epoll {
     interests: Vec<Interest>,
-    /// Where the next answer begins, so that each descriptor gets its turn.
+    /// Where the next scan of the interest list starts, so that no descriptor starves.
     next: usize,
 }
 
@@ -45,21 +45,21 @@ struct Interest {
     object: ObjectId,
     events: u32,
     data: u64,
-    /// The edge that was told last; `None` if the program has asked again since.
+    /// The edge that was last reported; `None` after `EPOLL_CTL_ADD` or `EPOLL_CTL_MOD`.
     told: Option<u64>,
-    /// False after an event that was wanted once.
+    /// False once an `EPOLLONESHOT` event has been reported.
     is_on: bool,
 }
 
 impl Epoll {
-    /// Forgets an object that is closed.
+    /// Removes a closed object from the interest list.
     pub fn forget(&mut self, object: ObjectId) {
         self.interests.retain(|interest| interest.object != object);
     }
 }
 
 impl Kernel {
-    /// Returns what the object has to tell, and lets it wake this program when that changes.
+    /// Returns the object's readiness, and registers the kernel's waker for changes to it.
     pub fn readiness(&mut self, id: ObjectId) -> Readiness {
         let waker = self.waker();
         let now = self.clock.now;
@@ -92,7 +92,7 @@ impl Kernel {
         self.readiness(interest.object).events & (interest.events | ERROR | HANG_UP) != 0
     }
 
-    /// Returns the `poll` bits of a descriptor. Those of the system are files, which are always ready.
+    /// Returns the `revents` of a descriptor. Host descriptors are files, which are always ready.
     fn poll_one(&mut self, number: i32, wanted: u32) -> u32 {
         if number < 0 {
             return 0;
@@ -117,7 +117,7 @@ impl Kernel {
         self.poll_all(call, deadline)
     }
 
-    /// Answers for a list of `struct pollfd`: a descriptor, the wanted bits, and the found ones.
+    /// The common part of poll(2) and ppoll(2): fills in an array of `struct pollfd`.
     fn poll_all(&mut self, call: &Call, deadline: Option<u64>) -> Result<Reply, Errno> {
         let [address, count, ..] = call.arguments;
         if count > 1 << 16 {
@@ -136,7 +136,7 @@ impl Kernel {
             one[6..].copy_from_slice(&found.to_ne_bytes());
             ready += i64::from(found != 0);
         }
-        // After the deadline the program finds its list as it was, which has no bits of an earlier answer.
+        // Written even if the call blocks, so that no stale `revents` remain when it times out.
         if bytes != before {
             self.write_bytes(address, &bytes)?;
         }
@@ -144,7 +144,7 @@ impl Kernel {
         Ok(self.waited(ready, deadline))
     }
 
-    /// Returns the number of ready descriptors, or lets the thread wait for one.
+    /// Returns the number of ready descriptors, or blocks if there is none and the deadline has not passed.
     fn waited(&self, ready: i64, deadline: Option<u64>) -> Reply {
         let deadline = match &self.thread().earlier {
             Some(earlier) => earlier.deadline,
@@ -157,7 +157,7 @@ impl Kernel {
         Reply::Wait(Wait { on: On::News, deadline, late: 0 })
     }
 
-    /// `select` counts in microseconds.
+    /// select(2), whose timeout is a `struct timeval`.
     #[cfg(target_arch = "x86_64")]
     pub fn select(&mut self, call: &Call) -> Result<Reply, Errno> {
         let deadline = match call.arguments[4] {
@@ -175,7 +175,7 @@ impl Kernel {
         self.select_all(call, deadline)
     }
 
-    /// Answers for three sets of descriptors, a bit each: readable, writable, and with urgent data.
+    /// The common part of select(2) and pselect(2): fills in `readfds`, `writefds` and `exceptfds`.
     fn select_all(&mut self, call: &Call, deadline: Option<u64>) -> Result<Reply, Errno> {
         let [count, sets @ .., _, _] = call.arguments;
         let count = (count as usize).min(libc::FD_SETSIZE);
@@ -197,7 +197,7 @@ impl Kernel {
             answers.push((set, found));
         }
         let reply = self.waited(ready, deadline);
-        // A waiting thread is asked again, so its sets stay as they are. At the deadline they must be empty.
+        // A blocked call is retried and needs its input sets, so they are overwritten only when it returns.
         if matches!(reply, Reply::Value(_)) {
             for (set, found) in answers {
                 self.write_bytes(set, &found)?;
@@ -290,7 +290,7 @@ impl Kernel {
         Ok(self.waited((events.len() / size) as i64, deadline))
     }
 
-    /// Returns the bits to tell for one descriptor; `None` if there is nothing, or nothing new.
+    /// Returns the events to report for one descriptor; `None` if it is not ready, or is edge-triggered and unchanged.
     fn event_of(&mut self, interest: &mut Interest) -> Option<u32> {
         if !interest.is_on {
             return None;

@@ -1,4 +1,4 @@
-//! How threads and processes begin, load programs and end.
+//! The life cycle of threads and processes: clone(2), execve(2), exit(2) and wait(2).
 
 use retrial_trap::{Call, Pid};
 
@@ -9,29 +9,29 @@ use crate::{
     kernel::{Kernel, On, Process, Reply, Thread, ThreadState, Wait},
 };
 
-/// The number of the first process, as the program sees it. Those of its threads and children follow.
+/// The virtual pid of the initial process. Its threads and children get the following ids.
 pub(crate) const FIRST_NUMBER: i32 = 100;
 
-/// The most threads and processes of a program. One that starts more gets an error.
+/// The limits on threads and processes. Beyond them, clone(2) fails with `EAGAIN`.
 const MOST_THREADS: usize = 4_000;
 const MOST_PROCESSES: usize = 100;
 
-/// Where `siginfo_t` has the number of a child, in bytes.
+/// The offset of `si_pid` in `siginfo_t`.
 const NUMBER_IN_SIGINFO: u64 = 16;
 
-/// A thread or process that is about to begin.
+/// A thread or process that is being cloned and has not made its first call.
 #[derive(Clone, Debug)]
 pub(crate) struct Birth {
-    /// The system's number, where it is known already.
+    /// The host's id, if it is known yet.
     pub id: Option<Pid>,
-    /// The number that the program sees.
+    /// The virtual id, which the program sees.
     number: i32,
     /// The `CLONE_*` flags.
     flags: u64,
     parent: Pid,
-    /// The thread that has made the call.
+    /// The thread that called clone(2).
     caller: Pid,
-    /// Where the kernel writes the new thread's number, for the parent and for the child.
+    /// The `parent_tid` and `child_tid` pointers of clone(2).
     parent_number: u64,
     child_number: u64,
 }
@@ -49,7 +49,7 @@ impl Kernel {
         parent.map_or(1, |parent| parent.number.into())
     }
 
-    /// Returns the thread's number. Nobody waits for the end of a first thread, so its address is not needed.
+    /// set_tid_address(2): returns the thread id. The address is ignored, because initial threads are not joined.
     pub fn set_tid_address(&mut self, _call: &Call) -> Result<Reply, Errno> {
         Ok(Reply::Value(self.thread().number.into()))
     }
@@ -66,7 +66,7 @@ impl Kernel {
         self.birth(flags, parent_number, child_number)
     }
 
-    /// Reads `struct clone_args`, whose first fields are flags, pidfd, child_tid and parent_tid.
+    /// clone3(2). The first fields of `struct clone_args` are `flags`, `pidfd`, `child_tid` and `parent_tid`.
     pub fn clone3(&mut self, call: &Call) -> Result<Reply, Errno> {
         let [flags, _pidfd, child_number, parent_number] = self.read_numbers(call.arguments[0])?;
         self.birth(flags, parent_number, child_number)
@@ -100,7 +100,7 @@ impl Kernel {
         }))
     }
 
-    /// Lets the system make the thread or process. The parent gets the child's number of this world.
+    /// Runs the clone in the host kernel. For a new process, the parent's result is replaced by the virtual pid.
     pub fn bear(&mut self, mut birth: Birth, call: &Call) -> Result<(), Errno> {
         if birth.has(libc::CLONE_THREAD) {
             self.supervisor.let_run(call)?;
@@ -108,7 +108,7 @@ impl Kernel {
             return Ok(());
         }
         self.supervisor.run_changed(call, call.arguments)?;
-        // A parent that lends its memory returns later.
+        // With `CLONE_VFORK` the parent blocks until the child execs or exits.
         if !birth.has(libc::CLONE_VFORK) {
             let id = self.supervisor.result(call.thread)?;
             if id < 0 {
@@ -122,14 +122,14 @@ impl Kernel {
         Ok(())
     }
 
-    /// Takes in a thread or process that has made its first call.
+    /// Registers a cloned thread or process when it makes its first call.
     pub fn bring_up(&mut self, birth: Birth, id: Pid) -> Result<(), Errno> {
         let number = birth.number;
         let process = if birth.has(libc::CLONE_THREAD) { birth.parent } else { id };
         if process == id {
             self.add_process(&birth, id, number)?;
         }
-        // The program finds the number of this world where the kernel has written its own.
+        // Overwrite the ids that the host kernel stored with the virtual one.
         for (flag, process, address) in [
             (libc::CLONE_PARENT_SETTID, birth.parent, birth.parent_number),
             (libc::CLONE_CHILD_SETTID, process, birth.child_number),
@@ -182,7 +182,7 @@ impl Kernel {
         }
     }
 
-    /// Lets a process load another program. Its other threads end, and it loses some descriptors.
+    /// execve(2). On success the process loses its other threads and its close-on-exec descriptors.
     pub fn load(&mut self, call: &Call) -> Result<(), Errno> {
         let process = self.thread().process;
         let seeds = self.draw(16).try_into().expect("16 bytes were asked for");
@@ -195,13 +195,13 @@ impl Kernel {
         self.return_memory(process)
     }
 
-    /// Lets the thread go on that has lent its memory to this process.
+    /// Resumes the parent that vfork(2) suspended for this process, if any.
     fn return_memory(&mut self, process: Pid) -> Result<(), Errno> {
         let child = self.processes.iter().find(|one| one.id == process);
         let Some(number) = child.map(|child| child.number.into()) else { return Ok(()) };
         for thread in &mut self.threads {
             if matches!(thread.state, ThreadState::Lent(to) if to == process) {
-                // The turn is still the child's, also if a signal has ended it.
+                // It is still the child's turn, even if a signal has killed it.
                 self.supervisor.set_free_calls(0);
                 self.supervisor.result(thread.id)?;
                 self.supervisor.return_from(thread.id, number)?;
@@ -211,13 +211,13 @@ impl Kernel {
         Ok(())
     }
 
-    /// Lets a thread end, and wakes those that wait for its end.
+    /// exit(2): terminates the thread and wakes a thread that joins it.
     pub fn leave(&mut self, call: &Call) -> Result<(), Errno> {
         let Thread { process, clears, .. } = *self.thread();
         self.supervisor.let_run(call)?;
         let is_last = self.threads.iter().filter(|thread| thread.process == process).count() == 1;
         if is_last {
-            // The process ends with it, which is told by itself.
+            // The process exits with its last thread, and the supervisor reports that separately.
             return Ok(());
         }
         if clears != 0 {
@@ -264,7 +264,7 @@ impl Kernel {
         Ok(reply)
     }
 
-    /// Waits for the end of a child, or of any if the number is none of a process.
+    /// Waits for the child with this virtual pid to exit, or for any child if `child` is not positive.
     fn wait_for_child(&mut self, child: i32, options: i32) -> Result<Reply, Errno> {
         let parent = self.thread().process;
         let mut is_there = false;
@@ -285,7 +285,7 @@ impl Kernel {
         Ok(Reply::Wait(Wait { on: On::Child, deadline: None, late: 0 }))
     }
 
-    /// Lets the system tell how a child has ended, under the number that the program knows.
+    /// Reaps a child in the host kernel, translating between its virtual and host pid.
     pub fn bury(&mut self, child: Pid, call: &Call) -> Result<(), Errno> {
         let ended =
             self.processes.iter().position(|one| one.id == child).ok_or(Errno(libc::ECHILD))?;

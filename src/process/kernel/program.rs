@@ -1,4 +1,4 @@
-//! A program to run, and what others learn of it.
+//! The public types: the program to run, how it ended, and the observer of its I/O.
 
 use std::{
     ffi::OsString,
@@ -9,7 +9,7 @@ use std::{
 
 use retrial_env::{Address, BoxFuture};
 
-/// Counts a program's output. Each line becomes an event, so lines have a limit, too.
+/// Enforces the limits on a program's output. Lines are limited too, because each becomes a history event.
 #[derive(Default)]
 pub struct Printed {
     bytes: usize,
@@ -23,7 +23,7 @@ impl Printed {
         self.lines += bytes.iter().filter(|byte| **byte == b'\n').count();
     }
 
-    /// Returns the sentence with which the program ends, if it has printed too much.
+    /// Returns an error message if the program has printed more than 16 MiB or 200,000 lines.
     pub fn excess(&self) -> Option<String> {
         let is_too_much = self.bytes > 16 << 20 || self.lines > 200_000;
         is_too_much.then(|| "it printed more than 16 MiB or 200,000 lines".to_owned())
@@ -35,15 +35,15 @@ impl Printed {
 pub struct Program {
     /// The file to execute: a path, or a name that is looked up in `PATH`.
     pub file: PathBuf,
-    /// Its arguments, without its own name.
+    /// Its arguments, without `argv[0]`.
     pub arguments: Vec<String>,
-    /// The whole environment.
+    /// The complete environment. Nothing is inherited.
     pub environment: Vec<(OsString, OsString)>,
     /// The working directory, where it may write.
     pub directory: PathBuf,
-    /// The name of its machine.
+    /// The host name of its machine.
     pub host: String,
-    /// True if the observer has a disk that takes part in the program's writes and syncs, see [`Observer::refuses`] and
+    /// True if writes and syncs go through the observer's simulated disk; see [`Observer::refuses`] and
     /// [`Observer::synced`].
     pub has_disk: bool,
 }
@@ -51,13 +51,13 @@ pub struct Program {
 /// How a program ended.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Ending {
-    /// With this exit code.
+    /// It exited with this code.
     Exited(i32),
-    /// By this signal, such as 11 for a bad address.
+    /// It was killed by this signal, such as 11 (`SIGSEGV`).
     Killed(i32),
-    /// It ended because it was asked to.
+    /// It exited after a shutdown was requested with `SIGTERM`.
     Asked,
-    /// It could not be run, or not any longer. A sentence says why.
+    /// It could not be started, or exceeded a limit. The message says why.
     Failed(String),
 }
 
@@ -70,7 +70,7 @@ pub enum Output {
     Error,
 }
 
-/// The thread that prints, by the numbers that the program sees. They are 0 if it is not known.
+/// The virtual pid and thread id of a writer to stdout or stderr; 0 if unknown.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 #[allow(missing_docs)]
 pub struct Writer {
@@ -78,31 +78,31 @@ pub struct Writer {
     pub thread: i32,
 }
 
-/// A thread that waits with a timeout, and not for a descriptor.
+/// A pending timeout of a thread that is sleeping or blocked on a futex.
 #[derive(Clone, Copy, Debug)]
 pub struct Timer {
-    /// How long it has existed.
+    /// The time since the thread was created.
     pub thread_age: Duration,
-    /// How long it has waited.
+    /// The time since it blocked.
     pub elapsed: Duration,
     /// The time until its timeout.
     pub remaining: Duration,
-    /// True if it waits only for the time to pass, and false if another thread can wake it.
+    /// True for a plain sleep, false if another thread can wake it.
     pub is_sleep: bool,
 }
 
-/// Learns what a program does. Each method is called at the moment when it happens.
+/// Observes a program's I/O. Each method is called synchronously, when the event happens.
 pub trait Observer: Send + Sync {
-    /// False if the machine has stopped. The program then does nothing more.
+    /// False once the machine has stopped. The program is then never resumed.
     fn is_alive(&self) -> bool;
 
     /// The program printed these bytes.
     fn printed(&self, by: Writer, output: Output, bytes: &[u8]);
 
-    /// The program opened a connection, whose number is new.
+    /// The program began to connect. `connection` is a new id, which later calls refer to.
     fn connected(&self, connection: u64, to: &Address);
 
-    /// The program accepted a connection. Returns true if the observer wants to learn what goes over it.
+    /// The program accepted a connection. Returns true to observe its traffic.
     fn accepted(&self, _connection: u64, _from: &Address) -> bool {
         false
     }
@@ -116,25 +116,27 @@ pub trait Observer: Send + Sync {
     /// The program received these bytes.
     fn received(&self, connection: u64, bytes: &[u8]);
 
-    /// The program writes so many bytes into one of its files. Returns the error if a simulated disk does not take them.
+    /// The program is about to write this many bytes to a file. Returns an error to fail the write.
     fn refuses(&self, _file: &Path, _length: usize) -> Option<io::Error> {
         None
     }
 
-    /// The program syncs one of its files. Returns how a simulated disk does that, if the file is on one.
+    /// The program called fsync(2) or fdatasync(2). Returns the simulated sync to wait for, or `None` to pass the call
+    /// through.
     fn synced(&self, _file: &Path) -> Option<BoxFuture<'static, io::Result<()>>> {
         None
     }
 
-    /// The program closed the connection, or learnt that it is broken.
+    /// The program closed the connection.
     fn disconnected(&self, connection: u64);
 
     /// The program looked up a name that does not exist, or connected to an address and port that no machine has.
     fn unreachable(&self, _host: &str, _port: Option<u16>) {}
 
-    /// All threads of the program wait, some of them on these timers.
+    /// All threads of the program are blocked, some of them with these timeouts.
     fn idles(&self, _timers: &mut dyn Iterator<Item = Timer>) {}
 
-    /// The run may not be repeatable. The sentence that says why begins with the program.
+    /// The program escaped the simulation, so the run may not be reproducible. `how` completes a sentence whose subject
+    /// is the program.
     fn escaped(&self, how: &str);
 }

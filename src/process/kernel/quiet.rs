@@ -1,8 +1,8 @@
-//! Quiet calls: `gettid`, and a `FUTEX_WAKE` that finds no waiting thread.
+//! No-op calls, which only advance the clock: `gettid`, and a `FUTEX_WAKE` without waiters.
 //!
-//! glibc makes such a wake after each wait for a condition, and a JVM asks for the number of its thread all the time. The
-//! shortcut of `trap` answers them as long as this crate would only move the clock, and let the same thread go on. So a
-//! run is the same with and without the shortcut.
+//! glibc makes such a wake after every wait on a condition variable, and a JVM calls `gettid` constantly. The fast path
+//! in `trap` handles them only while this crate would resume the same thread anyway, so a run is identical with and
+//! without the fast path.
 
 use retrial_trap::{Call, Quiet, QuietCalls};
 use syscalls::Sysno;
@@ -12,7 +12,7 @@ use crate::{
     time::LocalClock,
 };
 
-/// True if the code that makes this call may make quiet ones.
+/// True if this call site may make no-op calls.
 pub(crate) fn may_be_quiet(call: &Call) -> bool {
     let wakes = call.arguments[1] as i32 == libc::FUTEX_WAKE | libc::FUTEX_PRIVATE_FLAG;
     let number = call.number as i32;
@@ -20,7 +20,7 @@ pub(crate) fn may_be_quiet(call: &Call) -> bool {
 }
 
 impl Kernel {
-    /// Tells the shortcut how long the thread that has the turn is the only one that can run.
+    /// Sets the time up to which the fast path may handle no-op calls: while no other thread can become runnable.
     pub fn allow_quiet_calls(&self) {
         let awaited = self.awaited().filter(|_| !self.news && self.observer.is_alive());
         let terms = awaited.as_deref().map(|awaited| {
@@ -37,7 +37,7 @@ impl Kernel {
         self.supervisor.set_quiet(terms);
     }
 
-    /// Returns the addresses of the futexes at which the other threads wait; `None` if one of them does not wait.
+    /// Returns the futex addresses that other threads wait on; `None` if any other thread is not blocked.
     fn awaited(&self) -> Option<Vec<u64>> {
         let mut addresses = Vec::new();
         for thread in self.threads.iter().filter(|thread| thread.id != self.thread().id) {
@@ -49,7 +49,7 @@ impl Kernel {
         Some(addresses)
     }
 
-    /// Counts the calls that the shortcut has answered as if they had been held.
+    /// Accounts for the calls that the fast path handled as if they had been intercepted.
     pub fn note_quiet_calls(&mut self) {
         if let Some(QuietCalls { count, ended }) = self.supervisor.take_quiet_calls() {
             let passed = self.clock.called_until(LocalClock::from_program(ended), count);

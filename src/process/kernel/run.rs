@@ -10,8 +10,9 @@ use retrial_env::{BoxFuture, Env};
 
 use crate::{Ending, Names, Observer, Program, kernel::Kernel, meter::metered};
 
-/// Runs a program until it ends. Dropping the future kills it. When `farewell` completes, the program is asked to end, by
-/// SIGTERM.
+/// Runs a program to completion. Dropping the future kills it. When `farewell` completes, the program gets `SIGTERM`.
+///
+/// A failure to start is returned as [`Ending::Failed`].
 pub async fn run(
     env: &Env,
     program: &Program,
@@ -32,7 +33,7 @@ pub async fn run(
 }
 
 impl Program {
-    /// Returns the path of the file, which is looked up as a shell does.
+    /// Resolves the executable as a shell does, searching `PATH` for a bare name.
     pub(crate) fn path(&self) -> io::Result<PathBuf> {
         if self.file.components().count() > 1 {
             return Ok(self.directory.join(&self.file));

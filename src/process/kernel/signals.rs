@@ -1,4 +1,4 @@
-//! Signals: the system delivers them, and this crate ends the waits that they interrupt.
+//! Signals. The host kernel delivers them; this module interrupts the blocked calls of their targets.
 
 use retrial_trap::{Call, Pid};
 
@@ -9,12 +9,12 @@ use crate::{
     time::SECOND,
 };
 
-/// A timer that ends in SIGALRM (`alarm`, `setitimer`).
+/// An `ITIMER_REAL` timer, which raises `SIGALRM` (alarm(2), setitimer(2)).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Alarm {
     process: Pid,
     pub deadline: u64,
-    /// The time from one end to the next; 0 for a single end.
+    /// The period in nanoseconds; 0 for a one-shot timer.
     interval: u64,
 }
 
@@ -22,7 +22,7 @@ pub(crate) struct Alarm {
 const MICRO: u64 = 1_000;
 
 impl Kernel {
-    /// Replaces the alarm of the caller's process, and returns the time that the earlier one had left.
+    /// Replaces the calling process's alarm, and returns the previous one's remaining time in nanoseconds.
     fn set_alarm(&mut self, time: u64, interval: u64) -> u64 {
         let process = self.thread().process;
         let now = self.clock.now;
@@ -41,7 +41,7 @@ impl Kernel {
         Ok(Reply::Value(left.div_ceil(SECOND) as i64))
     }
 
-    /// Only timers of real time end here. Those of CPU time are for profilers.
+    /// setitimer(2). Only `ITIMER_REAL` fires; the CPU-time timers, which profilers use, are ignored.
     pub fn setitimer(&mut self, call: &Call) -> Result<Reply, Errno> {
         let [kind, new, old, ..] = call.arguments;
         if kind != 0 {
@@ -56,7 +56,7 @@ impl Kernel {
         Ok(Reply::Value(0))
     }
 
-    /// Sends the signals of the alarms whose time has come.
+    /// Raises `SIGALRM` for each expired alarm.
     pub fn ring(&mut self) -> Result<(), Errno> {
         let now = self.clock.now;
         let due: Vec<Alarm> = self.alarms.extract_if(.., |alarm| alarm.deadline <= now).collect();
@@ -70,7 +70,7 @@ impl Kernel {
         Ok(())
     }
 
-    /// Waits for one of a set of signals, which the system then takes out.
+    /// rt_sigtimedwait(2). Once a signal of the set is pending, the call is passed through to dequeue it.
     pub fn rt_sigtimedwait(&mut self, call: &Call) -> Result<Reply, Errno> {
         let [wanted] = self.read_numbers(call.arguments[0])?;
         let deadline = self.deadline(call.arguments[2])?;
@@ -81,8 +81,8 @@ impl Kernel {
         Ok(Reply::Wait(Wait { on: On::Signal, deadline, late: -i64::from(libc::EAGAIN) }))
     }
 
-    /// Lets the thread wait for a signal, as `pause` does. Once there is one, the system carries the call out, because only
-    /// it can let the handler run.
+    /// pause(2) and rt_sigsuspend(2). Once a signal is pending the call is passed through, because only the host kernel
+    /// can run the handler.
     pub fn wait_for_signal(&mut self) -> Reply {
         let thread = self.thread();
         if has_pending_signal(thread.process, thread.id) {
@@ -94,7 +94,7 @@ impl Kernel {
     pub fn kill(&mut self, call: &Call) -> Result<Reply, Errno> {
         let target = call.arguments[0] as i32;
         let signal = call.arguments[1] as i32;
-        // Zero and negative numbers name groups of processes, and the program is alone with its children.
+        // Zero and negative pids name process groups, and all of the program's processes are in one.
         let meant: Vec<Pid> = self
             .processes
             .iter()
@@ -133,14 +133,14 @@ impl Kernel {
         Ok(Reply::Value(0))
     }
 
-    /// Sends a signal to the thread whose call is answered.
+    /// Sends a signal to the calling thread.
     pub fn signal_caller(&mut self, signal: i32) -> Result<(), Errno> {
         let caller = self.thread();
         self.supervisor.signal(caller.process, caller.id, signal)?;
         Ok(())
     }
 
-    /// Sends a signal to a process, as an operator does.
+    /// Sends a process-directed signal, as kill(1) does.
     pub fn signal_process(&mut self, process: Pid, signal: i32) -> Result<(), Errno> {
         let handling = Handling::of(process, process, signal);
         self.supervisor.signal_process(process, signal)?;
@@ -151,13 +151,13 @@ impl Kernel {
         Ok(())
     }
 
-    /// Lets a waiting thread of the process take a signal, if the process has a handler for it.
+    /// Interrupts the first thread of the process that will handle the signal, if any.
     pub fn interrupt(&mut self, process: Pid, signal: i32) {
         let takes = self.threads.iter().find(|thread| {
             let handling = Handling::of(process, thread.id, signal);
             let waits =
                 matches!(&thread.state, ThreadState::Waiting(_, Wait { on: On::Signal, .. }));
-            // A call that waits for a signal lets it through.
+            // A thread that waits for a signal receives it even if its mask blocks it.
             let is_taken = handling == Handling::Caught || waits && handling == Handling::Blocked;
             thread.process == process && is_taken
         });
@@ -176,7 +176,7 @@ impl Kernel {
         }
     }
 
-    /// The signal ends the process, whatever its threads wait for.
+    /// Marks the threads of a fatally signalled process as running, so that the scheduler waits for its exit.
     fn await_death(&mut self, process: Pid) {
         for thread in self.threads.iter_mut().filter(|thread| thread.process == process) {
             thread.state = ThreadState::Running;

@@ -1,4 +1,4 @@
-//! The calls for sockets: addresses, connections and options.
+//! The socket calls: addresses, connections and options (socket(7)).
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
@@ -19,13 +19,13 @@ use crate::{
     udp::Udp,
 };
 
-/// The first port of connections that a program opens, as in Linux.
+/// The first ephemeral port, as in Linux.
 const FIRST_PORT: u16 = 32_768;
 
-/// The size that Linux tells of a socket's buffers.
+/// The value reported for `SO_SNDBUF` and `SO_RCVBUF`.
 const BUFFER_BYTES: i32 = 131_072;
 
-/// `struct msghdr`: address, its length, parts, their number, control data, their length, flags.
+/// The layout of `struct msghdr`: its size in words, the offset of `msg_flags`, and its size in bytes.
 const MESSAGE_NUMBERS: usize = 7;
 const MESSAGE_FLAGS: u64 = 48;
 const MESSAGE_BYTES: u64 = 56;
@@ -43,7 +43,7 @@ impl Kernel {
             (libc::AF_INET | libc::AF_INET6, libc::SOCK_DGRAM) => {
                 Object::Udp(Udp::new(is_version_six))
             }
-            // It finds nobody at any path.
+            // connect(2) fails with `ENOENT` for every path.
             (libc::AF_UNIX, _) => Object::Silent,
             _ => return Err(Errno(libc::EAFNOSUPPORT)),
         };
@@ -73,7 +73,7 @@ impl Kernel {
         }
     }
 
-    /// Reads a socket address. `EAFNOSUPPORT` for a path, which nobody has.
+    /// Reads a `struct sockaddr`; `EAFNOSUPPORT` unless it is IPv4 or IPv6.
     fn read_address(&self, address: u64, length: u64) -> Result<SocketAddr, Errno> {
         let bytes = self.read_bytes(address, length.min(128) as usize)?;
         let family = bytes.first_chunk().map(|family| i32::from(u16::from_ne_bytes(*family)));
@@ -92,7 +92,7 @@ impl Kernel {
         Ok(SocketAddr::new(ip.ok_or(Errno(libc::EINVAL))?, port))
     }
 
-    /// Writes a socket address, cut to the length that the program has room for, and its whole length.
+    /// Writes a `struct sockaddr`, truncated to the caller's buffer, and stores its full length.
     fn write_address(
         &self,
         socket: SocketAddr,
@@ -126,13 +126,13 @@ impl Kernel {
         self.write_int(length, bytes.len() as i32)
     }
 
-    /// Returns the address of this machine for others, or of itself for itself.
+    /// Returns the source address for a connection to `peer`: loopback or this machine's address.
     fn own_ip(&self, peer: IpAddr) -> IpAddr {
         let own = self.names.address_of(&self.host).filter(|_| !plain(peer).is_loopback());
         IpAddr::V4(own.unwrap_or(Ipv4Addr::LOCALHOST))
     }
 
-    /// Returns a port for a connection. They come one after the other.
+    /// Allocates the next ephemeral port.
     fn free_port(&mut self) -> u16 {
         self.ports = self.ports.wrapping_add(1) % (u16::MAX - FIRST_PORT);
         FIRST_PORT + self.ports
@@ -171,7 +171,7 @@ impl Kernel {
         Ok(Reply::Value(0))
     }
 
-    /// Accepts a connection. `flags` are those of the new socket.
+    /// accept(2) and accept4(2). `flags` apply to the new socket.
     pub fn accept(&mut self, call: &Call, flags: u64) -> Result<Reply, Errno> {
         let [socket, address, length, ..] = call.arguments;
         let id = self.object(socket)?;
@@ -232,10 +232,10 @@ impl Kernel {
         tcp.peer = Some(peer);
         tcp.number = Some(number);
         tcp.connect(attempt);
-        // The attempt begins when it is looked at.
+        // The future is lazy: polling it starts the attempt.
         tcp.is_connected(context);
         self.observer.connected(number, &machine);
-        // A socket that does not wait is told that its connection is on the way.
+        // A non-blocking socket gets `EINPROGRESS` instead of `EAGAIN`.
         self.wait_for(id, 0).map_err(|_| Errno(libc::EINPROGRESS))
     }
 
@@ -259,7 +259,7 @@ impl Kernel {
         Ok(Reply::Value(0))
     }
 
-    /// Writes the address of a socket that has none but its family, `AF_UNIX`.
+    /// Writes the address of an unnamed `AF_UNIX` socket, which is just the family.
     fn write_unnamed(&self, address: u64, length: u64) -> Result<Reply, Errno> {
         self.write_bytes(address, &(libc::AF_UNIX as u16).to_ne_bytes())?;
         self.write_int(length, 2)?;
@@ -314,7 +314,7 @@ impl Kernel {
         Ok(Reply::Value(0))
     }
 
-    /// Takes any option. Only those that limit a wait matter here.
+    /// setsockopt(2). Accepts every option, and implements only `SO_RCVTIMEO`.
     pub fn setsockopt(&mut self, call: &Call) -> Result<Reply, Errno> {
         let [socket, level, name, value, _, _] = call.arguments;
         let id = self.object(socket)?;
@@ -400,7 +400,7 @@ impl Kernel {
         self.send_message(id, &bytes, flags, address, u64::from(length as u32))
     }
 
-    /// Sends several datagrams, and notes the length of each behind its description.
+    /// sendmmsg(2): sends each message and stores the number of bytes sent in its `msg_len`.
     pub fn sendmmsg(&mut self, call: &Call) -> Result<Reply, Errno> {
         let [socket, messages, count, flags, ..] = call.arguments;
         let mut sent = 0;

@@ -1,7 +1,7 @@
-//! Tells a program about its files: their status, the order of a folder, and the free space.
+//! File metadata: stat(2), statfs(2) and getdents(2).
 //!
-//! Its files are real, so the system would tell it this computer's times, numbers and order, which differ from run to
-//! run. Files outside of its folder do not change, and keep their status.
+//! A program's files are real, so their timestamps, inode numbers and directory order would differ between runs. This
+//! module substitutes deterministic ones. Files outside the working directory do not change and keep their metadata.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -38,27 +38,29 @@ use crate::{
 
 const BLOCK: u64 = 4096;
 
-/// The system gives a file two times when it is written. If they are further apart, in seconds, one is from the world.
+/// A write sets both mtime and ctime to real time. If they are at least this many seconds apart, mtime is already
+/// virtual.
 const NEAR: i64 = 24 * 60 * 60;
 
-/// How many files are kept open, and how many are looked at when time passes.
+/// How many recent files are kept open, and how many are checked for writes when time advances.
 const FEW: usize = 16;
 
-/// How exact the time of a file's last change is, in nanoseconds.
+/// The granularity of modification times, in nanoseconds.
 const DATE_EVERY: u64 = SECOND / 10;
 
-/// The position behind the last entry of a folder. Every file system takes positions up to here.
+/// The directory offset after the last entry. Every file system accepts offsets up to this.
 const END: u64 = 1 << 40;
 
-/// How much older than its folder a file must be to count as foreign, in seconds. The real clock may be set back.
+/// How many seconds older than the working directory a file must be to count as external. The margin allows for the
+/// real clock being set back.
 const OLDER: u64 = 10;
 
 /// The user and the group that own all of a program's files.
 static OWNER: LazyLock<(u32, u32)> =
     LazyLock::new(|| (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw()));
 
-/// Tells the shortcut which files keep their content and status: those outside of the program's folder. A file that has
-/// not changed since the folder was made is one of them.
+/// Tells the fast path which files need no virtualisation: those outside the working directory, which includes any file
+/// that has not changed since that directory was created.
 pub(crate) fn tell_of_foreign_files(supervisor: &Supervisor, folder: &Path) -> io::Result<()> {
     let except = [&MADE_UP.map(Path::new)[..], &[folder]].concat();
     let made = birth(&fs::metadata(folder)?).unwrap_or_default();
@@ -66,15 +68,15 @@ pub(crate) fn tell_of_foreign_files(supervisor: &Supervisor, folder: &Path) -> i
     supervisor.set_foreign(&Foreign { except: &except, before })
 }
 
-/// Returns when a file was made, on the real clock; `None` if its file system does not know.
+/// Returns a file's birth time on the real clock; `None` if its file system does not record it.
 fn birth(real: &fs::Metadata) -> Option<Duration> {
     real.created().ok()?.duration_since(UNIX_EPOCH).ok()
 }
 
-/// A file that a call asks about, with the arguments of `fstatat`.
+/// A file named as in fstatat(2): by descriptor, path and flags.
 #[derive(Clone, Copy)]
 pub(crate) struct Asked {
-    /// The descriptor of the file, or of the folder in which `path` begins.
+    /// The file itself, or the directory that `path` is relative to (`dirfd`).
     pub descriptor: u64,
     /// The address of the path; 0 for none.
     pub path: u64,
@@ -82,7 +84,7 @@ pub(crate) struct Asked {
 }
 
 impl Asked {
-    /// For a call whose first arguments are a descriptor and a path.
+    /// For the `*at` calls, whose first arguments are `dirfd` and a path.
     pub fn at(call: &Call, flags: u64) -> Asked {
         Asked { descriptor: call.arguments[0], path: call.arguments[1], flags }
     }
@@ -96,7 +98,7 @@ impl Asked {
     }
 }
 
-/// The content of a `struct stat` that matters.
+/// The fields of `struct stat` that are emulated.
 #[derive(Default)]
 struct Status {
     mode: u32,
@@ -104,11 +106,11 @@ struct Status {
     device: u64,
     inode: u64,
     links: u32,
-    /// The time of the last change, on the machine's wall clock.
+    /// The modification time, on the machine's wall clock.
     changed: Timespec,
 }
 
-/// The bytes of a C structure.
+/// The bytes of a C struct.
 struct Structure(Vec<u8>);
 
 impl Structure {
@@ -169,29 +171,31 @@ impl Status {
     }
 }
 
-/// A file in the program's folder.
+/// A file in the working directory.
 struct OwnFile {
     handle: fs::File,
     path: PathBuf,
 }
 
-/// The numbers and times of the files in a program's folder.
+/// The virtual inode numbers and timestamps of the files in the working directory.
 #[derive(Default)]
 pub(crate) struct OwnFiles {
-    /// The number that the program sees, by the system's number and the file's birth.
+    /// Virtual inode numbers, by host inode number and birth time.
     numbers: BTreeMap<(u64, Option<Duration>), u64>,
-    /// How many files got their number from each path.
+    /// How many inodes have been numbered from each path.
     uses: BTreeMap<PathBuf, u64>,
-    /// The last files that got a number. While they are open, the system gives theirs to no file of the same birth.
+    /// The most recently numbered files. Keeping them open stops the host from reusing an inode with the same birth
+    /// time.
     newest: VecDeque<fs::File>,
-    /// The last files that were opened for writing.
+    /// The files most recently opened for writing.
     written: VecDeque<PathBuf>,
-    /// When those were looked at, on the machine's clock.
+    /// When those were last timestamped, on the machine's clock.
     dated: u64,
 }
 
 impl OwnFiles {
-    /// Returns the number of a file. It comes from the file's first path, because the system's own depends on others.
+    /// Returns a file's virtual inode number, derived from the first path at which it was seen. The host's number
+    /// depends on unrelated activity.
     fn number(&mut self, file: OwnFile, real: &fs::Metadata) -> u64 {
         *self.numbers.entry((real.ino(), birth(real))).or_insert_with(|| {
             let first = first_number(&file.path);
@@ -208,7 +212,7 @@ fn first_number(path: &Path) -> u64 {
     xxh3_64(path.as_os_str().as_bytes()) % END + 1
 }
 
-/// Returns when a file has changed. One that was written since the last look has changed `now`, and remembers that.
+/// Returns a file's virtual mtime. A file written since the last check is first stamped with `now`.
 fn date(path: &Path, real: &fs::Metadata, now: u64) -> Result<Timespec, Errno> {
     if (real.ctime() - real.mtime()).abs() >= NEAR {
         return Ok(Timespec { tv_sec: real.mtime(), tv_nsec: real.mtime_nsec() });
@@ -219,7 +223,7 @@ fn date(path: &Path, real: &fs::Metadata, now: u64) -> Result<Timespec, Errno> {
     Ok(now)
 }
 
-/// Returns the position of a name in a folder. It stays the same while other names come and go.
+/// Returns the directory offset of a name: a hash, so that it is stable while other entries come and go.
 fn position(name: &[u8]) -> u64 {
     match name {
         b"." => 0,
@@ -228,13 +232,13 @@ fn position(name: &[u8]) -> u64 {
     }
 }
 
-/// Returns the path under which this process finds the file behind one of its descriptors.
+/// Returns the `/proc/self/fd` link for one of this process's descriptors.
 fn link_to(handle: &impl AsRawFd) -> PathBuf {
     format!("/proc/self/fd/{}", handle.as_raw_fd()).into()
 }
 
 impl Kernel {
-    /// Writes a `struct stat` to this address.
+    /// The stat(2) family: writes a `struct stat` to `address`.
     pub fn stat(&mut self, asked: Asked, address: u64) -> Result<Reply, Errno> {
         let Some(status) = self.status(asked)? else { return Ok(Reply::Run) };
         self.write_bytes(address, &status.to_stat().0)?;
@@ -250,7 +254,7 @@ impl Kernel {
         Ok(Reply::Value(0))
     }
 
-    /// Writes a `struct statfs`: the program's folder is an ext4 that is always empty.
+    /// statfs(2). The working directory appears as an ext4 file system that is always empty.
     pub fn statfs(&mut self, asked: Asked, address: u64) -> Result<Reply, Errno> {
         let (asked, path) = self.resolve(asked)?;
         if self.own_file(asked, &path)?.is_none() {
@@ -265,14 +269,15 @@ impl Kernel {
         Ok(Reply::Value(0))
     }
 
-    /// Lets the program change the mode, the owner or the times of its own files only. Landlock does not cover these.
+    /// chmod(2), chown(2) and utimensat(2). Landlock does not cover these, so they fail here with `EPERM` outside the
+    /// working directory.
     pub fn change_status(&mut self, asked: Asked) -> Result<Reply, Errno> {
         let (asked, path) = self.resolve(asked)?;
         self.own_file(asked, &path)?.ok_or(Errno(libc::EPERM))?;
         Ok(Reply::Run)
     }
 
-    /// Notes that the program opens a file for writing.
+    /// Records that the program is opening a file for writing.
     pub fn may_write(&mut self, folder: u64, path: &Path) {
         let Ok(start) = fs::read_link(self.start_of(folder)) else { return };
         let path = start.join(path);
@@ -284,7 +289,7 @@ impl Kernel {
         }
     }
 
-    /// Gives the files that the program has written the time at which it last ran, before its clock moves on.
+    /// Stamps recently written files with the time at which the program last ran. Call it before the clock advances.
     pub fn date_written_files(&mut self) {
         let world = self.env.clock.now().as_nanos();
         if world < self.own_files.dated + DATE_EVERY {
@@ -292,7 +297,7 @@ impl Kernel {
         }
         self.own_files.dated = world;
         let now = self.wall_time();
-        // A link may lead out of the folder. A file that is gone needs no time.
+        // A symbolic link may point outside the working directory. Deleted files are skipped.
         for path in self.own_files.written.iter().filter_map(|path| path.canonicalize().ok()) {
             if let Some(real) = fs::metadata(&path).ok().filter(|_| path.starts_with(&self.folder))
             {
@@ -301,7 +306,7 @@ impl Kernel {
         }
     }
 
-    /// Returns `None` for a file about which the system may tell.
+    /// Returns a file's virtual metadata; `None` if the call can be passed through.
     fn status(&mut self, asked: Asked) -> Result<Option<Status>, Errno> {
         let (asked, path) = self.resolve(asked)?;
         if asked.descriptor as i32 >= 0 && !self.is_of_system(asked.descriptor) {
@@ -309,7 +314,7 @@ impl Kernel {
         }
         let Some(file) = self.own_file(asked, &path)? else { return Ok(None) };
         let real = file.handle.metadata()?;
-        // File systems count the size and the links of a folder each in its own way.
+        // The size and link count of a directory depend on the host's file system.
         Ok(Some(Status {
             mode: real.mode(),
             size: if real.is_dir() { BLOCK } else { real.size() },
@@ -332,13 +337,13 @@ impl Kernel {
         Ok(Status { mode, size: size as u64, links: 1, ..Status::default() })
     }
 
-    /// Reads the path of a call; it is empty if the call has none.
+    /// Reads a call's path argument; empty if it has none.
     pub fn path(&self, asked: Asked) -> Result<PathBuf, Errno> {
         let path = if asked.path == 0 { Vec::new() } else { self.read_path(asked.path)? };
         Ok(OsString::from_vec(path).into())
     }
 
-    /// Reads the path of a call, and takes one such as `/proc/self/fd/3` for its descriptor.
+    /// Reads a call's path argument, and turns a path such as `/proc/self/fd/3` into its descriptor.
     fn resolve(&self, asked: Asked) -> Result<(Asked, PathBuf), Errno> {
         let path = self.path(asked)?;
         let follows = asked.flags as i32 & libc::AT_SYMLINK_NOFOLLOW == 0;
@@ -348,7 +353,7 @@ impl Kernel {
         })
     }
 
-    /// Returns a link to the program's file or folder with this descriptor.
+    /// Returns the `/proc` link for one of the program's descriptors, or for `AT_FDCWD`.
     fn start_of(&self, descriptor: u64) -> PathBuf {
         let process = self.process().id;
         match descriptor as i32 {
@@ -357,7 +362,7 @@ impl Kernel {
         }
     }
 
-    /// Opens a file; `None` if it is outside of the program's folder.
+    /// Opens a file with `O_PATH`; `None` if it is outside the working directory.
     fn own_file(&self, asked: Asked, path: &Path) -> Result<Option<OwnFile>, Errno> {
         if path.is_absolute() && !path.starts_with(&self.folder) {
             return Ok(None);
@@ -378,10 +383,10 @@ impl Kernel {
         Ok(path.starts_with(&self.folder).then_some(OwnFile { handle, path }))
     }
 
-    /// Lists a folder, in an order that only the names decide.
+    /// getdents64(2): lists a directory in an order that depends only on the names.
     pub fn getdents(&mut self, call: &Call) -> Result<Reply, Errno> {
         let [descriptor, address, room, ..] = call.arguments;
-        // A container may forbid this.
+        // A container may forbid pidfd_getfd(2).
         let Some(folder) = self.share(descriptor) else { return Ok(Reply::Run) };
         let path = fs::read_link(link_to(&folder))?;
         if path.starts_with("/proc") {
@@ -423,14 +428,14 @@ impl Kernel {
         Ok(Reply::Value(bytes.len() as i64))
     }
 
-    /// Returns a descriptor of this process that shares its position with one of the program's.
+    /// Duplicates one of the program's descriptors into this process (pidfd_getfd(2)). Both share the file offset.
     fn share(&self, descriptor: u64) -> Option<OwnedFd> {
         let process = pidfd_open(Pid::from_raw(self.process().id)?, PidfdFlags::empty()).ok()?;
         pidfd_getfd(process, descriptor as i32, PidfdGetfdFlags::empty()).ok()
     }
 }
 
-/// Returns a `struct linux_dirent64`. `next` is the position behind it.
+/// Encodes a `struct linux_dirent64`. `next` is the offset after it (`d_off`).
 fn directory_entry(name: &[u8], inode: u64, kind: FileType, next: u64) -> Vec<u8> {
     use libc::dirent64;
     let start = offset_of!(dirent64, d_name);

@@ -1,4 +1,4 @@
-//! Reading and writing: output streams, pipes, counters, timers, and small files that every machine has.
+//! read(2), write(2) and related calls on virtual descriptors, and the calls that create pipes, eventfds and timerfds.
 
 use retrial_env::Lock;
 use std::{sync::Arc, task::Context};
@@ -13,11 +13,11 @@ use crate::{
     memory::Part,
 };
 
-/// The most bytes that one call moves.
+/// The most bytes that one call transfers.
 pub(crate) const MOST_BYTES: usize = 1 << 20;
 
 impl Kernel {
-    /// Returns the parts of memory that a call to read or write names.
+    /// Returns the buffers of a read or write call, whether vectored or not.
     fn parts(&self, call: &Call) -> Result<Vec<Part>, Errno> {
         let [_, address, length, ..] = call.arguments;
         let is_list = [libc::SYS_readv, libc::SYS_writev, libc::SYS_preadv, libc::SYS_pwritev];
@@ -36,7 +36,7 @@ impl Kernel {
         self.receive(object, &parts, 0)
     }
 
-    /// Moves bytes from an object into the program's memory. `flags` are those of `recv`.
+    /// Reads from an object into the caller's buffers. `flags` are those of recv(2).
     pub fn receive(
         &mut self,
         object: ObjectId,
@@ -53,7 +53,7 @@ impl Kernel {
         }
     }
 
-    /// Lets the thread wait until the object has news, unless it does not want to wait.
+    /// Blocks until the object may be ready; `EAGAIN` if the descriptor or the call is non-blocking.
     pub fn wait_for(&mut self, object: ObjectId, flags: i32) -> Result<Reply, Errno> {
         let now = self.clock.now;
         let opened = self.opened(object);
@@ -72,7 +72,7 @@ impl Kernel {
         Ok(Reply::Wait(Wait { on: On::News, deadline, late: -i64::from(libc::EAGAIN) }))
     }
 
-    /// Takes up to `limit` bytes out of an object: none at its end, and `None` if there are none yet.
+    /// Reads up to `limit` bytes from an object. Returns no bytes at end of file, and `None` if the read would block.
     fn take(&mut self, id: ObjectId, limit: usize, peeks: bool) -> Result<Option<Vec<u8>>, Errno> {
         let waker = self.waker();
         let now = self.clock.now;
@@ -127,7 +127,7 @@ impl Kernel {
         self.send(object, &bytes, 0)
     }
 
-    /// Moves bytes into an object. `flags` are those of `send`.
+    /// Writes to an object, and raises `SIGPIPE` on `EPIPE`. `flags` are those of send(2).
     pub fn send(&mut self, object: ObjectId, bytes: &[u8], flags: i32) -> Result<Reply, Errno> {
         match self.put(object, bytes) {
             Ok(Some(written)) => Ok(Reply::Value(written as i64)),
@@ -140,7 +140,7 @@ impl Kernel {
         }
     }
 
-    /// Puts bytes into an object, and returns how many it took; `None` if it has no room yet.
+    /// Writes to an object and returns the number of bytes written; `None` if the write would block.
     fn put(&mut self, id: ObjectId, bytes: &[u8]) -> Result<Option<usize>, Errno> {
         let waker = self.waker();
         if let Object::Tcp(tcp) = &self.opened(id).object
@@ -148,7 +148,7 @@ impl Kernel {
         {
             self.observer.sends(connection);
             if !self.observer.is_alive() {
-                // Its machine has stopped at that moment.
+                // A fault triggered by this send has stopped the machine.
                 return Ok(None);
             }
         }
@@ -242,13 +242,13 @@ impl Kernel {
                     descriptor.closes_on_exec = request as libc::Ioctl == libc::FIOCLEX;
                 }
             }
-            // Nothing here is a terminal.
+            // No virtual descriptor is a terminal.
             _ => return Err(Errno(libc::ENOTTY)),
         }
         Ok(Reply::Value(0))
     }
 
-    /// Returns how many bytes can be read at once.
+    /// Returns the number of bytes that can be read without blocking (`FIONREAD`).
     fn readable(&mut self, id: ObjectId) -> usize {
         let waker = self.waker();
         match &mut self.opened(id).object {
@@ -260,7 +260,7 @@ impl Kernel {
         }
     }
 
-    /// Makes a pipe. `flags` are those of `open`.
+    /// pipe(2) and pipe2(2).
     pub fn pipe(&mut self, call: &Call, flags: u64) -> Result<Reply, Errno> {
         let queue = Some(Arc::new(Lock::new(Queue::default())));
         let reader = End { incoming: queue.clone(), outgoing: None, is_socket: false };
@@ -309,7 +309,7 @@ impl Kernel {
         Ok(Reply::Value(0))
     }
 
-    /// Writes the interval of a timer, and the time that it has left.
+    /// Writes a timerfd's interval and remaining time as a `struct itimerspec`.
     fn write_timer(&mut self, number: u64, address: u64) -> Result<(), Errno> {
         let now = self.clock.now;
         let timer = self.timer(number)?;
@@ -319,18 +319,18 @@ impl Kernel {
         self.write_time(address + 16, left)
     }
 
-    /// Nothing tells of changes of files.
+    /// inotify_init(2). The instance never reports an event.
     pub fn inotify_init(&mut self, call: &Call) -> Result<Reply, Errno> {
         self.open_object(Object::Silent, call.arguments[0])
     }
 
-    /// Sends a part of a file.
+    /// sendfile(2).
     pub fn sendfile(&mut self, call: &Call) -> Result<Reply, Errno> {
         let [to, from, offset, length, ..] = call.arguments;
         if self.is_of_system(to) && self.is_of_system(from) {
             return Ok(Reply::Run);
         }
-        // Without an offset the file's own position would have to move. Programs then read and write themselves.
+        // A null offset would require updating the file offset. On `EINVAL`, programs fall back to read and write.
         if offset == 0 || !self.is_of_system(from) {
             return Err(Errno(libc::EINVAL));
         }
@@ -347,7 +347,7 @@ impl Kernel {
 }
 
 impl Timer {
-    /// Returns how often the timer has ended by now since this was asked; `None` if it has not.
+    /// Returns the number of expirations since the last read and rearms the timer; `None` if there were none.
     fn ends_until(&mut self, now: u64) -> Option<u64> {
         let deadline = self.deadline.filter(|deadline| *deadline <= now)?;
         let more = (now - deadline).checked_div(self.interval);
@@ -356,7 +356,7 @@ impl Timer {
     }
 }
 
-/// Takes up to `limit` bytes out of a queue; `None` if there are none yet.
+/// Reads up to `limit` bytes from a pipe's buffer; `None` if the read would block.
 fn take_from(queue: &mut Queue, limit: usize, peeks: bool) -> Option<Vec<u8>> {
     if queue.bytes.is_empty() {
         return queue.is_finished.then(Vec::new);
@@ -369,7 +369,7 @@ fn take_from(queue: &mut Queue, limit: usize, peeks: bool) -> Option<Vec<u8>> {
     Some(queue.bytes.drain(..length).collect())
 }
 
-/// Puts bytes into a queue, as many as have room; `None` if there is none.
+/// Writes as many bytes as fit into a pipe's buffer; `None` if it is full.
 fn put_into(queue: &mut Queue, bytes: &[u8]) -> Result<Option<usize>, Errno> {
     if queue.is_abandoned {
         return Err(Errno(libc::EPIPE));

@@ -1,4 +1,4 @@
-//! A TCP socket of a program, over a stream of `env`.
+//! A TCP socket, backed by an `env` stream.
 
 use std::{
     collections::VecDeque,
@@ -19,10 +19,10 @@ const ERROR: u32 = libc::EPOLLERR as u32;
 const HANG_UP: u32 = libc::EPOLLHUP as u32;
 const PEER_FINISHED: u32 = libc::EPOLLRDHUP as u32;
 
-/// The bytes that are taken from the network before the program asks for them.
+/// The size of the receive buffer, in bytes.
 const BUFFERED: usize = 64 << 10;
 
-/// The most bytes of one read.
+/// The most bytes per read from the stream.
 const READ: usize = 16 << 10;
 
 pub(crate) type Connecting = BoxFuture<'static, std::io::Result<Stream>>;
@@ -33,25 +33,25 @@ enum SocketState {
     Listening(Box<dyn Listener>, VecDeque<(Stream, Address)>),
     Connecting(Connecting),
     Connected(Stream),
-    /// It could not connect, or its connection broke.
+    /// The connection attempt failed, or the connection broke.
     Broken,
 }
 
 pub(crate) struct Tcp {
     state: SocketState,
-    /// The connection's number for the observer; `None` for accepted connections.
+    /// The id by which the observer knows the connection; `None` if it is not observed.
     pub number: Option<u64>,
     pub local: Option<SocketAddr>,
     pub peer: Option<SocketAddr>,
-    /// True for a socket of version 6 of the protocol, whose addresses are written longer.
+    /// True for `AF_INET6`.
     pub is_version_six: bool,
-    /// How long a call waits for bytes, in nanoseconds; `None` for ever.
+    /// `SO_RCVTIMEO`, in nanoseconds; `None` waits indefinitely.
     pub patience: Option<u64>,
     incoming: VecDeque<u8>,
     outgoing: VecDeque<u8>,
-    /// True if the peer sends no more.
+    /// True once the peer has shut down its side.
     has_ended: bool,
-    /// True if this side sends no more.
+    /// True after shutdown(2) for writing.
     is_shut: bool,
     error: Option<Errno>,
     edge: u64,
@@ -75,7 +75,7 @@ impl Tcp {
         }
     }
 
-    /// Makes the socket of a connection that a listener has accepted.
+    /// Creates the socket for an accepted connection.
     pub fn accepted(stream: Stream, is_version_six: bool) -> Self {
         Tcp { state: SocketState::Connected(stream), ..Tcp::new(is_version_six) }
     }
@@ -96,7 +96,7 @@ impl Tcp {
         matches!(self.state, SocketState::Listening(..))
     }
 
-    /// Returns whether the connection stands; `None` while it is being made.
+    /// Returns whether the socket is connected; `None` while the attempt is in progress.
     pub fn is_connected(&mut self, context: &mut Context<'_>) -> Option<bool> {
         self.go_on(context);
         match self.state {
@@ -106,7 +106,7 @@ impl Tcp {
         }
     }
 
-    /// Returns the error that the program has not learnt yet.
+    /// Returns and clears the pending error (`SO_ERROR`).
     pub fn take_error(&mut self) -> Option<Errno> {
         self.error.take()
     }
@@ -122,7 +122,7 @@ impl Tcp {
         }
     }
 
-    /// Takes what the network has brought, and sends what has room.
+    /// Makes progress without blocking: accepts connections, completes a connect, or transfers buffered bytes.
     fn go_on(&mut self, context: &mut Context<'_>) {
         match &mut self.state {
             SocketState::New | SocketState::Broken => {}
@@ -162,7 +162,7 @@ impl Tcp {
         self.edge += 1;
     }
 
-    /// Returns received bytes: none at the end, and `None` if there are none yet.
+    /// Reads up to `limit` bytes. Returns no bytes at end of stream, and `None` if the read would block.
     pub fn receive(
         &mut self,
         context: &mut Context<'_>,
@@ -194,7 +194,7 @@ impl Tcp {
         self.incoming.len()
     }
 
-    /// Sends bytes, and returns how many; `None` if there is no room yet.
+    /// Returns the number of bytes sent; `None` if the write would block.
     pub fn send(
         &mut self,
         context: &mut Context<'_>,
@@ -218,11 +218,11 @@ impl Tcp {
         Ok(Some(bytes.len()))
     }
 
-    /// Tells the peer that nothing more comes.
+    /// Shuts down the sending side.
     pub fn shut_down(&mut self, context: &mut Context<'_>) {
         self.go_on(context);
         if let SocketState::Connected(stream) = &mut self.state {
-            // An error shows at the next read or write.
+            // An error surfaces on the next read or write.
             let _ = Pin::new(stream).poll_shutdown(context);
         }
         self.is_shut = true;
@@ -253,7 +253,7 @@ impl Tcp {
     }
 }
 
-/// Moves bytes in both directions as far as it goes without waiting.
+/// Transfers bytes in both directions until the stream would block.
 fn move_bytes(
     stream: &mut Stream,
     incoming: &mut VecDeque<u8>,

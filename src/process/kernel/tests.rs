@@ -17,7 +17,7 @@ use crate::{Ending, Names, Observer, Output, Program, Writer, run};
 struct Ran {
     ending: Ending,
     printed: String,
-    /// The digest of the whole world.
+    /// The digest of the simulation.
     digest: u128,
     /// Virtual time, in milliseconds.
     ended: u64,
@@ -41,14 +41,14 @@ impl Observer for Printed {
     fn disconnected(&self, _: u64) {}
 
     fn escaped(&self, how: &str) {
-        // A container may forbid what gives them the same ones in each run.
+        // A container may forbid disabling address space layout randomisation.
         if !how.contains("other addresses") {
             self.0.lock().unwrap().extend(format!("[escaped: {how}]").bytes());
         }
     }
 }
 
-/// Sends back what it gets, in capitals.
+/// An echo server that converts to upper case.
 async fn shout(env: Env) {
     let mut listener = env.network.listen(Address::new("0.0.0.0", 7)).await.unwrap();
     loop {
@@ -194,7 +194,7 @@ fn a_program_that_breaks_a_limit_ends_with_a_sentence() {
         other => panic!("{other:?}"),
     };
     assert!(failed("yes").contains("printed more than 16 MiB"));
-    // A shell's loop asks nobody for anything.
+    // This loop makes no system calls.
     assert!(failed("while :; do :; done").contains("computed for 10 s"));
 }
 
@@ -312,7 +312,7 @@ else:
     assert_eq!(run_python(1, script).printed, expected);
 }
 
-/// Makes a call 6,000 times while another thread sleeps again and again, and prints the clocks of both.
+/// Makes a call 6,000 times while another thread sleeps repeatedly, and prints the clocks of both.
 fn beside_a_sleeper(arguments: &str) -> Ran {
     let script = format!(
         "

@@ -1,7 +1,7 @@
-//! Time on the machine of a program: its clocks, and waiting for a moment.
+//! Clocks and sleeps. All times are in nanoseconds.
 //!
-//! Real work takes time that nobody can repeat. So each call and each look at a clock takes a fixed time, and the machine
-//! is ahead of its world until the world has caught up.
+//! The real duration of a computation is not reproducible, so each system call and clock read has a fixed virtual cost
+//! instead. These costs put the machine's local clock ahead of the simulation until the simulation catches up.
 
 use std::time::Duration;
 
@@ -14,36 +14,36 @@ use crate::{
     kernel::{Kernel, On, Reply, Thread, ThreadState, Wait},
 };
 
-/// The time of one system call, with the work before it.
+/// The virtual cost of a system call, including the computation before it.
 pub(crate) const CALL: u64 = 5_000;
 
-/// The time of one look at a clock.
+/// The virtual cost of a clock read.
 const LOOK: u64 = 100;
 
-/// How far a machine may be ahead of its world.
+/// How far the local clock may run ahead of the simulation.
 const LEAD: u64 = 100_000;
 
-/// A program that makes so many calls and never waits is in a loop, and each further call takes longer. Otherwise a
-/// program that polls until a time has come would need millions of calls for each second.
+/// A program that makes this many calls without blocking is busy-waiting, and its calls become more expensive.
+/// Otherwise a loop that polls for a deadline would need a huge number of calls per virtual second.
 const CALLS_OF_A_LOOP: u64 = 4_000;
 
-/// The most that a call in such a loop takes, as a multiple of [`CALL`].
+/// The maximum cost of a call in a busy loop, as a multiple of [`CALL`].
 const SLOWEST: u64 = 20;
 
-/// Linux lets a sleep last this much longer, so that it can end several at once (its timer slack). The monitor thread of
-/// Go sleeps for 20 µs again and again, and would wake three times as often as on Linux without it.
+/// Linux's default timer slack, by which a sleep may be extended (prctl(2)). Go's monitor thread repeatedly sleeps for
+/// 20 µs, and without the slack would wake three times as often as on Linux.
 const SLACK: u64 = 50_000;
 
-/// How long the machine has been on at the beginning of its world. Programs take a clock near zero for "never".
+/// The machine's uptime when the simulation starts. Programs treat a monotonic time near zero as "never".
 const UPTIME: u64 = 864_000_000_000_000;
 
 pub(crate) const SECOND: u64 = 1_000_000_000;
 
-/// The time that a program has reached on its machine.
+/// The time that a program has reached, which may be slightly ahead of the simulation.
 pub(crate) struct LocalClock {
     /// Nanoseconds on the clock of `env`.
     pub now: u64,
-    /// The calls since the program has last waited.
+    /// The number of calls since the program last blocked.
     calls: u64,
 }
 
@@ -52,34 +52,34 @@ impl LocalClock {
         LocalClock { now: clock.now().as_nanos(), calls: 0 }
     }
 
-    /// Returns a time on the program's monotonic clock as one on the clock of `env`.
+    /// Converts from the program's monotonic clock to the `env` clock.
     pub fn from_program(time: u64) -> u64 {
         time.saturating_sub(UPTIME)
     }
 
-    /// Returns a time on the clock of `env` as one on the program's monotonic clock.
+    /// Converts from the `env` clock to the program's monotonic clock.
     pub fn for_program(time: u64) -> u64 {
         time + UPTIME
     }
 
-    /// Returns how long the next call takes.
+    /// Returns the cost of the next call.
     pub fn call_time(&self) -> u64 {
         CALL * ((self.calls + 1) / CALLS_OF_A_LOOP + 1).min(SLOWEST)
     }
 
-    /// Returns the time up to which all calls take as long as the next one, and the world need not catch up.
+    /// Returns the time up to which the cost per call is constant and the simulation need not catch up.
     pub fn steady_until(&self, clock: &dyn Clock) -> u64 {
         let alike = CALLS_OF_A_LOOP - (self.calls + 1) % CALLS_OF_A_LOOP;
         (self.now + alike * self.call_time()).min(clock.now().as_nanos() + LEAD)
     }
 
-    /// Notes that the program has reached this time by looking at clocks, and then made a call. Returns how long all of it
-    /// took.
+    /// Advances to `reached`, where the program's clock reads have left its clock, and charges one call. Returns the
+    /// elapsed time.
     pub fn worked_until(&mut self, reached: u64) -> u64 {
         self.called_until(self.now.max(reached) + self.call_time(), 1)
     }
 
-    /// Notes so many calls, of which the last has ended at this time. Returns how much time has passed.
+    /// Accounts for `calls` calls, the last of which ended at `ended`. Returns the elapsed time.
     pub fn called_until(&mut self, ended: u64, calls: u64) -> u64 {
         let passed = ended.saturating_sub(self.now);
         self.calls += calls;
@@ -87,12 +87,12 @@ impl LocalClock {
         passed
     }
 
-    /// Returns the time for which the world has to wait, if the machine is too far ahead of it.
+    /// Returns the time that the simulation must catch up to, if the local clock is more than [`LEAD`] ahead.
     pub fn is_ahead(&self, clock: &dyn Clock) -> Option<u64> {
         (self.now > clock.now().as_nanos() + LEAD).then_some(self.now)
     }
 
-    /// Moves on with the world, and returns the time.
+    /// Advances to the simulation's time if that is later, and returns the local time.
     pub fn catch_up(&mut self, clock: &dyn Clock) -> u64 {
         let world = clock.now().as_nanos();
         if world > self.now {
@@ -102,7 +102,7 @@ impl LocalClock {
         self.now
     }
 
-    /// Returns what the program's clocks show.
+    /// Returns the state of the program's clocks, for the shared page.
     pub fn page(&self, clock: &dyn Clock) -> ClockPage {
         ClockPage {
             monotonic: Self::for_program(self.now),
@@ -118,7 +118,8 @@ impl LocalClock {
 }
 
 impl Thread {
-    /// Returns the timer on which it waits. The timeouts of event loops do not count: they do not show what is scheduled.
+    /// Returns the thread's pending timeout. Timeouts of event loops are excluded: they do not reveal what is
+    /// scheduled.
     pub fn timer(&self, now: u64) -> Option<Timer> {
         let ThreadState::Waiting(call, wait) = &self.state else { return None };
         // Before version 3.11, Python sleeps with a `select` on no descriptors.
@@ -148,7 +149,7 @@ impl Kernel {
             | libc::CLOCK_MONOTONIC_RAW
             | libc::CLOCK_MONOTONIC_COARSE
             | libc::CLOCK_BOOTTIME => page.monotonic,
-            // CLOCK_PROCESS_CPUTIME_ID, and the negative numbers of the CPU clocks of others.
+            // `CLOCK_PROCESS_CPUTIME_ID`, and the negative ids of other CPU-time clocks.
             _ => self.busy(),
         }
     }
@@ -158,7 +159,7 @@ impl Kernel {
         self.time_on(libc::CLOCK_REALTIME as u64)
     }
 
-    /// Returns how long all threads of the process have run.
+    /// Returns the virtual CPU time of the process's threads.
     fn busy(&self) -> u64 {
         let process = self.thread().process;
         let threads = self.threads.iter().filter(|thread| thread.process == process);
@@ -186,7 +187,7 @@ impl Kernel {
         Ok(Reply::Value(seconds as i64))
     }
 
-    /// `times` counts in hundredths of a second.
+    /// times(2), in ticks of 10 ms.
     pub fn times(&mut self, call: &Call) -> Result<Reply, Errno> {
         let tick = SECOND / 100;
         if call.arguments[0] != 0 {
@@ -196,7 +197,7 @@ impl Kernel {
         Ok(Reply::Value((self.clock_page().monotonic / tick) as i64))
     }
 
-    /// Tells the CPU time, and zeros for the rest: what else there is belongs to this computer.
+    /// getrusage(2): reports virtual CPU time. The other fields are zero, since they would depend on the host.
     pub fn getrusage(&mut self, call: &Call) -> Result<Reply, Errno> {
         let busy = self.busy();
         let mut usage = [0; 18];
@@ -206,7 +207,7 @@ impl Kernel {
         Ok(Reply::Value(0))
     }
 
-    /// Go sleeps with this call. glibc takes `clock_nanosleep`, which ends on time, as Linux may.
+    /// nanosleep(2), which Go uses, with timer slack. glibc uses `clock_nanosleep`, which gets none; Linux allows both.
     pub fn nanosleep(&mut self, call: &Call) -> Result<Reply, Errno> {
         let time = self.read_time(call.arguments[0])?.saturating_add(SLACK);
         Ok(self.sleep_until(self.clock.now.saturating_add(time)))
@@ -227,13 +228,13 @@ impl Kernel {
         Reply::Wait(Wait { on: On::Time, deadline: Some(deadline), late: 0 })
     }
 
-    /// Returns a time on one of the program's clocks as one on the clock of `env`.
+    /// Converts an absolute time on one of the program's clocks to the `env` clock.
     pub fn moment(&self, clock: u64, time: u64) -> u64 {
         let left = time.saturating_sub(self.time_on(clock));
         self.clock.now.saturating_add(left)
     }
 
-    /// Returns the deadline that a pointer to a duration gives; `None` for a null pointer, which means "for ever".
+    /// Reads a relative `struct timespec` and returns its deadline; `None` (no timeout) for a null pointer.
     pub fn deadline(&self, address: u64) -> Result<Option<u64>, Errno> {
         if address == 0 {
             return Ok(None);
@@ -241,7 +242,7 @@ impl Kernel {
         Ok(Some(self.clock.now.saturating_add(self.read_time(address)?)))
     }
 
-    /// Returns the deadline after so many milliseconds; `None` for a negative number, which means "for ever".
+    /// Returns the deadline for a timeout in milliseconds; `None` (no timeout) if it is negative.
     pub fn deadline_in(&self, milliseconds: u64) -> Option<u64> {
         let milliseconds = u64::try_from(milliseconds as i32).ok()?;
         Some(self.clock.now + milliseconds * 1_000_000)

@@ -1,4 +1,4 @@
-//! A UDP socket of a program. There is nobody to talk to but the name server.
+//! A UDP socket. The only reachable peer is the built-in DNS server.
 
 use std::{collections::VecDeque, net::SocketAddr};
 
@@ -9,7 +9,7 @@ use crate::{
     polling::Readiness,
 };
 
-/// The port of name servers.
+/// The DNS port.
 const NAMES: u16 = 53;
 
 #[derive(Default)]
@@ -17,7 +17,7 @@ pub(crate) struct Udp {
     pub local: Option<SocketAddr>,
     pub peer: Option<SocketAddr>,
     pub is_version_six: bool,
-    /// How long a call waits for a datagram, in nanoseconds; `None` for ever.
+    /// `SO_RCVTIMEO`, in nanoseconds; `None` waits indefinitely.
     pub patience: Option<u64>,
     incoming: VecDeque<(Vec<u8>, SocketAddr)>,
     arrivals: u64,
@@ -28,7 +28,7 @@ impl Udp {
         Udp { is_version_six, ..Udp::default() }
     }
 
-    /// Returns the next datagram, cut to the limit.
+    /// Returns the next datagram, truncated to `limit` bytes.
     pub fn receive(&mut self, limit: usize) -> Option<Vec<u8>> {
         let (mut bytes, _) = self.incoming.pop_front()?;
         bytes.truncate(limit);
@@ -51,7 +51,7 @@ impl Udp {
 }
 
 impl Kernel {
-    /// Sends a datagram. Questions for names are answered at once, and everything else is lost.
+    /// Sends a datagram. A DNS query gets an immediate response; anything else is dropped.
     pub fn send_datagram(
         &mut self,
         socket: ObjectId,

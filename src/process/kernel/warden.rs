@@ -1,4 +1,4 @@
-//! Ends a program's processes also if this process is killed, and cannot do that itself.
+//! Kills a program's process group even if this process is killed and cannot clean up.
 
 use std::{
     io::{self, Write as _},
@@ -6,14 +6,14 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-/// Waits for a line or for the end of its input. Then it kills a group of processes, and runs its further arguments.
+/// Waits for a line or end of file on stdin, kills a process group, then runs the remaining arguments as a command.
 const SCRIPT: &str = r#"read -r line; kill -KILL "-$1"; shift; "$@""#;
 
-/// A shell that waits until this value is dropped, or until this process ends in any way.
+/// A helper shell that kills a process group when this value is dropped or this process dies.
 pub struct Warden(Child);
 
 impl Warden {
-    /// Watches the process group with this number. The command `then` runs after the group was killed, and may be empty.
+    /// Guards the process group `group`. The optional command `then` runs after the group has been killed.
     ///
     /// # Errors
     /// Fails if the shell cannot be started.
@@ -33,7 +33,7 @@ impl Warden {
 
 impl Drop for Warden {
     fn drop(&mut self) {
-        // A shell that is gone needs no line.
+        // The write fails only if the shell has already exited.
         if let Some(input) = &mut self.0.stdin {
             let _ = input.write_all(b"\n");
         }

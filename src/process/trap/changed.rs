@@ -1,6 +1,7 @@
-//! Lets the kernel carry out a call with other arguments, and gives the program another result.
+//! Runs an intercepted call with different arguments, and replaces its result.
 //!
-//! A held call can only be answered or run as it is. So the thread is stopped, and begins its call again from there.
+//! seccomp_unotify(2) can only supply a result or continue a call unchanged. So the thread is stopped with ptrace(2)
+//! and made to restart the call, at which point its registers can be modified.
 
 use std::io;
 
@@ -11,14 +12,17 @@ use crate::{
     registers::ptrace,
 };
 
-/// `ERESTARTNOINTR`, which no program sees: the kernel begins the call again after the stop.
+/// `ERESTARTNOINTR`, which is internal to the kernel: the call is restarted after the ptrace stop.
 const BEGIN_AGAIN: i64 = -513;
 
-/// The signal with which a thread stops at a call, as `PTRACE_O_TRACESYSGOOD` marks it.
+/// The stop signal of a syscall-stop under `PTRACE_O_TRACESYSGOOD`.
 const AT_CALL: i32 = libc::SIGTRAP | 0x80;
 
 impl Supervisor {
-    /// Lets the kernel carry out a call with other arguments. Its thread does not go on before [`Self::return_from`].
+    /// Runs a call in the kernel with different arguments. Its thread stays traced until [`Self::return_from`].
+    ///
+    /// # Errors
+    /// Fails if the thread cannot be traced, for example because it has died.
     pub fn run_changed(&mut self, call: &Call, arguments: [u64; 6]) -> io::Result<()> {
         let thread = call.thread;
         ptrace(libc::PTRACE_SEIZE, thread, 0, libc::PTRACE_O_TRACESYSGOOD as usize)?;
@@ -30,13 +34,13 @@ impl Supervisor {
         registers.set_arguments(arguments);
         registers.write(thread)?;
         ptrace(libc::PTRACE_SYSCALL, thread, 0, 0)?;
-        // The filter holds this call, too.
+        // The filter intercepts the restarted call too.
         let again = self.receive_from(thread)?;
         self.let_run(&again)
     }
 
-    /// Lets a stopped thread go on until it begins its next call; it will stop again after that call. Signals that come
-    /// meanwhile have to wait for [`Self::return_from`], because their handlers make calls as well.
+    /// Resumes a stopped thread until its next syscall-enter-stop. Signals that arrive meanwhile are deferred until
+    /// [`Self::return_from`], because their handlers would make calls too.
     fn go_to_call(&mut self, thread: Pid) -> io::Result<()> {
         loop {
             ptrace(libc::PTRACE_SYSCALL, thread, 0, 0)?;
@@ -48,19 +52,19 @@ impl Supervisor {
         }
     }
 
-    /// Waits for the end of a call that [`Self::run_changed`] has begun, and returns its result.
+    /// Waits for a call started by [`Self::run_changed`] to finish, and returns its result or negated error number.
     pub fn result(&self, thread: Pid) -> io::Result<i64> {
         wait_for_stop(thread)?;
         Ok(Registers::read(thread)?.result())
     }
 
-    /// Lets the thread go on from such a call with this result.
+    /// Sets the result of a call started by [`Self::run_changed`], resends deferred signals, and detaches.
     pub fn return_from(&mut self, thread: Pid, result: i64) -> io::Result<()> {
         let mut registers = Registers::read(thread)?;
         registers.set_result(result);
         registers.write(thread)?;
         for (_, signal) in self.late_signals.extract_if(.., |(to, _)| *to == thread) {
-            // SAFETY: no memory is involved. The stopped thread takes the signal once it goes on.
+            // SAFETY: the call takes no pointers. The signal is delivered when the stopped thread resumes.
             unsafe { libc::syscall(libc::SYS_tkill, thread, signal) };
         }
         detach(thread)

@@ -1,10 +1,10 @@
-//! The functions that tell a program the time, in place of those in the kernel's vDSO.
+//! Replacements for the clock functions of the vDSO (vdso(7)).
 //!
-//! They read the page before their own: nanoseconds of the monotonic clock, what the wall clock has more, and how much
-//! one reading takes. Each reading moves the clock by that, so that a loop which waits for a time comes to an end.
+//! They read the shared page that precedes their own: the monotonic time, the wall clock's offset from it, and the cost
+//! of a read. Each read advances the clock by that cost, so that a loop that spins until a deadline terminates.
 
-/// After so many readings in a row `clock_gettime` makes the system call, so that other threads get a turn. A thread of Java
-/// whose timed wait has just been signalled reads the clock in a loop until the other thread has gone on (`awaitNanos`).
+/// After this many consecutive reads, `clock_gettime` makes a real system call so that other threads get a turn. A Java
+/// thread whose timed wait has just been signalled spins on the clock until the signaller proceeds (`awaitNanos`).
 pub(crate) const MOST_READINGS: u64 = 100_000;
 
 /// The state of a program's clocks.
@@ -12,9 +12,9 @@ pub(crate) const MOST_READINGS: u64 = 100_000;
 pub struct ClockPage {
     /// The monotonic clock, in nanoseconds. Each reading adds `step` before it returns.
     pub monotonic: u64,
-    /// The wall clock's lead over the monotonic one, in nanoseconds.
+    /// The wall clock minus the monotonic clock, in nanoseconds.
     pub wall_ahead: u64,
-    /// How much time one reading takes, in nanoseconds.
+    /// The virtual cost of one read, in nanoseconds.
     pub step: u64,
 }
 
@@ -106,7 +106,7 @@ core::arch::global_asm!(
     "    mov dword ptr [rsi], 0",
     "3:  xor eax, eax",
     "    ret",
-    // ssize_t getrandom(..): "there is no such function", so that the program makes the system call.
+    // ssize_t getrandom(..): returns -ENOSYS, so that the program falls back to the system call.
     ".balign 16",
     "retrial_getrandom:",
     "    mov rax, -38",
@@ -185,7 +185,7 @@ core::arch::global_asm!(
     // ARM's vDSO has neither time() nor getcpu().
     "retrial_time:",
     "retrial_getcpu:",
-    // ssize_t getrandom(..): "there is no such function", so that the program makes the system call.
+    // ssize_t getrandom(..): returns -ENOSYS, so that the program falls back to the system call.
     ".balign 16",
     "retrial_getrandom:",
     "    mov x0, #-38",
@@ -204,7 +204,7 @@ unsafe extern "C" {
     static retrial_clock_end: u8;
 }
 
-/// The functions as bytes that run at any address.
+/// The functions as position-independent machine code.
 pub(crate) fn code() -> &'static [u8] {
     let begin = &raw const retrial_clock_begin;
     let length = &raw const retrial_clock_end as usize - begin as usize;
@@ -212,8 +212,7 @@ pub(crate) fn code() -> &'static [u8] {
     unsafe { std::slice::from_raw_parts(begin, length) }
 }
 
-/// Returns the function that replaces one of the vDSO, as its distance from the first byte of [`code`]; `None` if the
-/// kernel's own can stay.
+/// Returns the offset in [`code`] of the replacement for a vDSO symbol; `None` if the original can stay.
 pub(crate) fn replacement(name: &str) -> Option<u64> {
     let function = match name {
         "__vdso_clock_gettime" | "__kernel_clock_gettime" => &raw const retrial_clock_gettime,

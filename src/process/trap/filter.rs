@@ -1,42 +1,42 @@
-//! Makes the program with which the kernel decides which system calls are held.
+//! Compiles the seccomp BPF filter that selects which system calls are intercepted (seccomp(2)).
 
-/// The kernel's treatment of a system call.
+/// The filter's action for a system call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Rule {
-    /// The call runs as always.
+    /// Allow the call (`SECCOMP_RET_ALLOW`).
     Run,
-    /// The supervisor answers it.
+    /// Send it to the supervisor (`SECCOMP_RET_USER_NOTIF`).
     Hold,
-    /// It is held if this argument is a descriptor that the supervisor keeps: one from [`Filter::first_kept`] on.
+    /// Intercept it if the argument with this index is a virtual descriptor, that is, at least [`Filter::first_kept`].
     HoldKept(u8),
-    /// The same, and also for the standard streams 0, 1 and 2.
+    /// Intercept it if the argument with this index is a virtual descriptor or a standard stream (0, 1 or 2).
     HoldKeptOrStandard(u8),
-    /// The kernel answers with this error.
+    /// Fail it with this error number (`SECCOMP_RET_ERRNO`).
     Refuse(u16),
 }
 
-/// The rules for all system calls. A call without a rule is held.
+/// The rules for all system calls. A call without a rule is intercepted.
 #[derive(Clone, Debug)]
 pub struct Filter {
-    /// Rules by the number of the call.
+    /// Rules by system call number.
     pub rules: Vec<(u32, Rule)>,
-    /// The first descriptor that is the supervisor's. The kernel gives a program only lower ones.
+    /// The lowest virtual descriptor, which the supervisor emulates. `RLIMIT_NOFILE` keeps real ones below it.
     pub first_kept: u32,
 }
 
-/// The descriptor through which the new process sends its listener, when the filter is already there. Later it belongs to
-/// the program; no descriptor below [`Filter::first_kept`] should be a socket.
+/// The socket on which the child sends its seccomp listener to the parent, after the filter is installed. The program
+/// may reuse the number later; no descriptor below [`Filter::first_kept`] should be a socket.
 pub(crate) const REPORT: i32 = 3;
 
-/// The calls that the [`shortcut`](crate::shortcut) carries out. They are not held if their sixth argument, which they do
-/// not use, is [`MARK`].
+/// The calls that the [`shortcut`](crate::shortcut) makes itself. The filter allows them if their unused sixth argument
+/// is [`MARK`].
 #[cfg(target_arch = "x86_64")]
 pub(crate) const ON_FILES: &[i64] = &[libc::SYS_openat, libc::SYS_newfstatat, libc::SYS_fstat];
 #[cfg(not(target_arch = "x86_64"))]
 pub(crate) const ON_FILES: &[i64] = &[];
 pub(crate) const MARK: u32 = 0x7e71_a1ed;
 
-/// One instruction of the kernel's filter language (`struct sock_filter`).
+/// A classic BPF instruction (`struct sock_filter`).
 pub(crate) type Instruction = libc::sock_filter;
 
 /// Offsets in `struct seccomp_data`.
@@ -66,17 +66,17 @@ const fn load(offset: u32) -> Instruction {
     Instruction { code: LOAD, jt: 0, jf: 0, k: offset }
 }
 
-/// A descriptor is a C `int`, so only the lower half of the argument counts, and a negative one is no descriptor.
+/// Loads the low half of an argument: a descriptor is a C `int`, and negative values are not descriptors.
 fn load_descriptor(argument: u8) -> Instruction {
     load(ARGUMENTS + 8 * u32::from(argument))
 }
 
-/// Skips `yes` or `no` instructions.
+/// A conditional jump over `yes` instructions if the test holds, and over `no` otherwise.
 const fn jump(code: u16, value: u32, yes: u8, no: u8) -> Instruction {
     Instruction { code, jt: yes, jf: no, k: value }
 }
 
-/// Lets a call run if one of its arguments has this value.
+/// Allows a call if the given argument has this value.
 fn allow_with(call: i64, argument: u32, value: u32) -> [Instruction; 5] {
     [
         jump(IS_EQUAL, call as u32, 0, 4),
@@ -88,7 +88,7 @@ fn allow_with(call: i64, argument: u32, value: u32) -> [Instruction; 5] {
 }
 
 impl Filter {
-    /// Returns the program for the kernel. It refuses calls of other architectures, such as 32-bit ones.
+    /// Returns the BPF program. Calls of other architectures, such as 32-bit ones, fail with `ENOSYS`.
     pub(crate) fn compile(&self) -> Vec<Instruction> {
         let mut program = vec![
             load(ARCHITECTURE),
@@ -107,7 +107,7 @@ impl Filter {
         program
     }
 
-    /// Returns the instructions for a call whose number matched. They always end the program.
+    /// Returns the instructions for a call whose number has matched. Every path through them returns.
     fn body(&self, rule: Rule) -> Vec<Instruction> {
         match rule {
             Rule::Run => vec![ALLOW],
@@ -138,7 +138,7 @@ mod tests {
 
     const SIXTH: u32 = ARGUMENTS + 8 * 5;
 
-    /// Runs the program as the kernel does, for a call of this architecture.
+    /// Interprets the BPF program for a call of the native architecture.
     fn decide(program: &[Instruction], number: u32, first_argument: i64) -> u32 {
         let mut at = 0;
         let mut value = 0;

@@ -1,4 +1,4 @@
-//! Prepares a process whose program was just loaded: its clocks and its first random numbers.
+//! Patches a process after execve(2): its vDSO clocks and its `AT_RANDOM` bytes.
 
 use std::{io, ptr};
 
@@ -10,21 +10,21 @@ use crate::{
     registers::{Registers, SYSTEM_CALL, ptrace},
 };
 
-/// Room for the arguments, the environment and the auxiliary vector, without their texts.
+/// An upper bound on the size of `argv`, `envp` and the auxiliary vector, without the strings.
 const STACK_BYTES: usize = 256 << 10;
 
-/// More than any vDSO has.
+/// An upper bound on the size of the vDSO.
 const VDSO_BYTES: usize = 64 << 10;
 
-/// The entries of the auxiliary vector that matter here, with their addresses.
+/// The values of `AT_SYSINFO_EHDR` and `AT_RANDOM` in the auxiliary vector (getauxval(3)).
 struct Auxiliary {
     vdso: Option<u64>,
     random: Option<u64>,
 }
 
-/// Prepares the process, whose only thread has stopped before its first instruction. `shared` is its descriptor of
-/// the [`Pages`](crate::pages::Pages), which it loses. `random` takes the place of the kernel's random bytes, from which
-/// libraries make their seeds. Returns the address of the pages.
+/// Prepares a process that is stopped before its first instruction. Maps the [`Pages`](crate::pages::Pages) from its
+/// descriptor `shared`, which is then closed, and returns their address. `random` replaces the `AT_RANDOM` bytes, from
+/// which libraries derive seeds.
 pub(crate) fn prepare(process: Pid, shared: i32, random: [u8; 16]) -> io::Result<u64> {
     let before = Registers::read(process)?;
     let auxiliary = auxiliary(process, before.stack())?;
@@ -43,7 +43,7 @@ pub(crate) fn prepare(process: Pid, shared: i32, random: [u8; 16]) -> io::Result
     Ok(pages)
 }
 
-/// Lets a stopped process close a descriptor.
+/// Makes a stopped process close a descriptor.
 pub(crate) fn close(process: Pid, descriptor: i32) -> io::Result<()> {
     let before = Registers::read(process)?;
     call(process, &before, libc::SYS_close, [descriptor as u64, 0, 0, 0, 0, 0])?;
@@ -55,7 +55,7 @@ fn auxiliary(process: Pid, stack: u64) -> io::Result<Auxiliary> {
     let length = memory::read(process, stack, &mut bytes)?;
     let (words, _) = bytes[..length].as_chunks::<8>();
     let mut words = words.iter().map(|word| u64::from_ne_bytes(*word));
-    // The number of arguments, the arguments, a zero, the environment, a zero.
+    // The initial stack holds `argc`, `argv`, a null, `envp`, a null, and the auxiliary vector.
     let arguments = words.next().unwrap_or_default();
     let mut words = words.skip(arguments as usize + 1).skip_while(|word| *word != 0).skip(1);
     let mut found = Auxiliary { vdso: None, random: None };
@@ -70,7 +70,7 @@ fn auxiliary(process: Pid, stack: u64) -> io::Result<Auxiliary> {
     Ok(found)
 }
 
-/// Lets a stopped process make a system call, and returns its result. `before` are its registers, which change.
+/// Injects a system call into a stopped process and returns its result. The caller must restore the registers `before`.
 fn call(process: Pid, before: &Registers, number: i64, arguments: [u64; 6]) -> io::Result<u64> {
     let at = before.instruction();
     let mut original = [0; SYSTEM_CALL.len()];
@@ -89,7 +89,7 @@ fn call(process: Pid, before: &Registers, number: i64, arguments: [u64; 6]) -> i
     Ok(result as u64)
 }
 
-/// Lets the functions of the vDSO jump to those of [`clock`], which are at `code`.
+/// Overwrites the vDSO's functions with jumps to those of [`clock`], which are mapped at `code`.
 fn replace_clocks(process: Pid, vdso: u64, code: u64) -> io::Result<()> {
     let mut bytes = vec![0; VDSO_BYTES];
     let length = memory::read(process, vdso, &mut bytes)?;
@@ -101,7 +101,7 @@ fn replace_clocks(process: Pid, vdso: u64, code: u64) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns the instructions that jump to an address from anywhere. They change only registers that a function may change.
+/// Returns the instructions for an absolute jump. They clobber only caller-saved registers.
 #[cfg(target_arch = "x86_64")]
 fn jump_to(address: u64) -> [u8; 12] {
     // movabs rax, address; jmp rax
@@ -118,7 +118,7 @@ fn jump_to(address: u64) -> [u8; 16] {
     code
 }
 
-/// Writes into memory that the process itself may not write, such as its code.
+/// Writes to a traced process's memory even if it is read-only, as code is.
 fn poke(process: Pid, address: u64, bytes: &[u8]) -> io::Result<()> {
     for (index, part) in bytes.chunks(8).enumerate() {
         let at = address + 8 * index as u64;
@@ -130,7 +130,7 @@ fn poke(process: Pid, address: u64, bytes: &[u8]) -> io::Result<()> {
     Ok(())
 }
 
-/// Waits until a thread that this one traces stops, and returns the status as `waitpid` tells it.
+/// Waits for a traced thread to stop, and returns its waitpid(2) status.
 pub(crate) fn wait_for_stop(thread: Pid) -> io::Result<i32> {
     let mut status = 0;
     // SAFETY: the kernel writes the status into a live variable.
@@ -142,7 +142,7 @@ pub(crate) fn wait_for_stop(thread: Pid) -> io::Result<i32> {
     }
 }
 
-/// Lets a traced thread go on, on its own.
+/// Detaches from a traced thread, which resumes.
 pub(crate) fn detach(thread: Pid) -> io::Result<()> {
     ptrace(libc::PTRACE_DETACH, thread, 0, ptr::null::<u8>() as usize)
 }

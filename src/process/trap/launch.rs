@@ -1,4 +1,4 @@
-//! Starts a program under a filter, in a process of its own.
+//! Forks a child, sandboxes it, installs the seccomp filter and executes the program.
 
 use std::{
     ffi::{CString, OsStr, OsString},
@@ -29,10 +29,10 @@ use crate::{
     filter::{Instruction, REPORT},
 };
 
-/// Without it, the same program would find its memory at other addresses in each run.
+/// Disables address space layout randomisation (personality(2)).
 const SAME_ADDRESSES: libc::c_ulong = libc::ADDR_NO_RANDOMIZE as libc::c_ulong;
 
-/// The kernel places memory by the limit of the stack, so it is the same in each run.
+/// `RLIMIT_STACK`. It is fixed because the kernel derives the address space layout from it.
 const STACK_BYTES: u64 = 8 << 20;
 
 /// A program to start, and its limits.
@@ -40,33 +40,34 @@ const STACK_BYTES: u64 = 8 << 20;
 pub struct Launch<'a> {
     /// The file to execute.
     pub program: &'a Path,
-    /// All arguments. The first is the program's name.
+    /// `argv`, including the program's name.
     pub arguments: &'a [OsString],
-    /// The whole environment.
+    /// The complete environment. Nothing is inherited.
     pub environment: &'a [(OsString, OsString)],
     /// The working directory.
     pub directory: &'a Path,
-    /// The only folders and files in which the program may write, where the kernel has Landlock (5.13).
+    /// The only directories and files that the program may write to. Enforced if the kernel has Landlock (Linux 5.13).
     pub writable: &'a [PathBuf],
-    /// The size in bytes to which it may write a file.
+    /// The limit on the size of a file, in bytes (`RLIMIT_FSIZE`).
     pub largest_file: u64,
-    /// Which of its system calls are held.
+    /// Selects the system calls to intercept.
     pub filter: &'a Filter,
 }
 
-/// The ends of a program's standard streams. Nothing ever goes through them, because writes are held.
+/// The parent's handles for a started program.
 pub(crate) struct Launched {
     pub process: Pid,
-    /// Where the kernel tells of held calls.
+    /// The seccomp notification descriptor.
     pub listener: OwnedFd,
-    /// False if the kernel may not place the program's memory at the same addresses in each run.
+    /// False if address space layout randomisation could not be disabled.
     pub has_same_addresses: bool,
     pub handle: OwnedFd,
-    /// Keeps the program's output from being a closed pipe.
+    /// The read end of the program's stdout and stderr, held so that the pipe stays open. Writes are intercepted and
+    /// never reach it.
     pub output: OwnedFd,
 }
 
-/// Everything that the new process needs. It is made before the process, which may not allocate.
+/// Everything that the child needs, built before the fork because the child must not allocate.
 struct Prepared {
     program: CString,
     arguments: Pointers,
@@ -74,7 +75,7 @@ struct Prepared {
     directory: CString,
     input: OwnedFd,
     output: OwnedFd,
-    /// Through it the process sends its listener, or an error.
+    /// The socket on which the child sends its listener or an error.
     report: UnixStream,
     rights: Option<OwnedFd>,
     filter: Vec<Instruction>,
@@ -82,7 +83,7 @@ struct Prepared {
     largest_file: u64,
 }
 
-/// Texts, and the list of pointers that ends with a null.
+/// C strings with a null-terminated array of pointers to them, as execve(2) takes.
 struct Pointers {
     _texts: Vec<CString>,
     list: Vec<*const libc::c_char>,
@@ -101,7 +102,7 @@ fn text(text: &OsStr) -> io::Result<CString> {
 }
 
 impl Launch<'_> {
-    /// Starts the process. Its first held call is the `execve` of the program.
+    /// Starts the process. Its first intercepted call is the `execve` of the program.
     pub(crate) fn start(&self) -> io::Result<Launched> {
         let (output, program_output) = io::pipe()?;
         let (answer, report) = UnixStream::pair()?;
@@ -125,8 +126,8 @@ impl Launch<'_> {
             open_files: u64::from(self.filter.first_kept),
             largest_file: self.largest_file,
         };
-        // SAFETY: the child calls only functions that are allowed between `fork` and `execve` in a program with threads:
-        // system calls, on memory that was prepared before.
+        // SAFETY: the child calls only async-signal-safe functions, as required after `fork` in a multithreaded
+        // program: system calls, on memory that was prepared beforehand.
         let process = match unsafe { libc::fork() } {
             -1 => return Err(io::Error::last_os_error()),
             // SAFETY: this is the child, and everything was prepared before.
@@ -141,7 +142,7 @@ impl Launch<'_> {
     }
 }
 
-/// Returns the rights to write only there, for the process to take on; `None` if the kernel has no Landlock.
+/// Builds a Landlock ruleset that allows writes only below these paths; `None` if the kernel lacks Landlock.
 fn rights(writable: &[PathBuf]) -> Result<Option<OwnedFd>, RulesetError> {
     let writes = AccessFs::from_write(ABI::V3);
     let mut rules = Ruleset::default()
@@ -157,17 +158,17 @@ fn rights(writable: &[PathBuf]) -> Result<Option<OwnedFd>, RulesetError> {
     Ok(rules.into())
 }
 
-/// Returns the error of a call that failed.
+/// Converts a result of -1 to the current `errno`.
 fn check(result: libc::c_int) -> Result<(), i32> {
-    // SAFETY: it points to this thread's own number.
+    // SAFETY: the pointer is to this thread's `errno`.
     if result == -1 { Err(unsafe { *libc::__errno_location() }) } else { Ok(()) }
 }
 
 impl Prepared {
-    /// Turns the new process into the program, which never returns.
+    /// Installs the filter and executes the program.
     ///
     /// # Safety
-    /// Only for a process that was just made by `fork`.
+    /// Must be called only in the child of a `fork`.
     unsafe fn become_program(&self) -> ! {
         // SAFETY: all pointers are to memory of `self`, and all calls are system calls.
         unsafe {
@@ -178,16 +179,16 @@ impl Prepared {
                     libc::_exit(127);
                 }
             };
-            // The filter lets a message through on this descriptor alone.
+            // The filter allows `sendmsg` only on this descriptor.
             libc::dup3(self.report.as_raw_fd(), REPORT, libc::O_CLOEXEC);
             let mut filter = libc::sock_fprog {
                 len: self.filter.len() as u16,
                 filter: self.filter.as_ptr().cast_mut(),
             };
-            // With the last flag a signal does not interrupt a held call: the supervisor decides.
+            // `WAIT_KILLABLE_RECV` keeps signals from interrupting an intercepted call: the supervisor decides that.
             let flags = libc::SECCOMP_FILTER_FLAG_NEW_LISTENER
                 | libc::SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
-                // Older kernels slow a program with a filter down otherwise.
+                // Older kernels otherwise enable a slow speculation mitigation for filtered processes.
                 | libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW;
             let filter = &raw mut filter;
             let mode = libc::SECCOMP_SET_MODE_FILTER;
@@ -204,12 +205,12 @@ impl Prepared {
         }
     }
 
-    /// Sets the process up before the filter, which would hold some of these calls. Returns whether its memory will have
-    /// the same addresses in each run, which Docker forbids by default.
+    /// Sets up the process before the filter is installed, since it would intercept some of these calls. Returns
+    /// whether address space layout randomisation was disabled, which Docker forbids by default.
     unsafe fn set_up(&self) -> Result<bool, i32> {
         // SAFETY: all pointers are to live memory, and all calls are system calls.
         unsafe {
-            // Signals of a terminal are for the supervisor. If that dies, its programs die.
+            // Terminal signals should reach only the supervisor, and the program should die with it.
             check(libc::setsid())?;
             check(libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL))?;
             check(libc::chdir(self.directory.as_ptr()))?;
@@ -225,7 +226,7 @@ impl Prepared {
                 let limit = libc::rlimit { rlim_cur: limit, rlim_max: limit };
                 check(libc::setrlimit(resource, &limit))?;
             }
-            // Rust's own programs ignore it.
+            // The Rust runtime ignores `SIGPIPE`, and the program would inherit that.
             libc::signal(libc::SIGPIPE, libc::SIG_DFL);
             let mut none: libc::sigset_t = std::mem::zeroed();
             libc::sigemptyset(&raw mut none);
@@ -240,12 +241,12 @@ impl Prepared {
     }
 }
 
-/// Sends the parent a number and perhaps a descriptor. It notices a failure by the end of the connection.
+/// Sends the parent a status and optionally a descriptor. If that fails, the parent sees the socket close.
 ///
 /// # Safety
 /// Both descriptors must be open.
 unsafe fn tell(report: RawFd, number: i32, descriptor: Option<RawFd>) {
-    // SAFETY: the caller says so.
+    // SAFETY: the caller guarantees that both are open.
     let (report, descriptor) = unsafe {
         (
             BorrowedFd::borrow_raw(report),
@@ -266,7 +267,7 @@ pub(crate) fn open_null() -> io::Result<OwnedFd> {
     Ok(std::fs::File::open("/dev/null")?.into())
 }
 
-/// Receives the listener of the new process, and whether its memory will have the same addresses in each run.
+/// Receives the child's seccomp listener, and whether address space layout randomisation is disabled.
 fn take_listener(answer: &UnixStream) -> io::Result<(OwnedFd, bool)> {
     let mut number = [0; 4];
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
@@ -293,14 +294,14 @@ fn take_listener(answer: &UnixStream) -> io::Result<(OwnedFd, bool)> {
     Ok((listener, number == 1))
 }
 
-/// Returns a descriptor that stands for the process, whatever happens to its number.
+/// Opens a pidfd, which refers to the process even if its pid is reused (pidfd_open(2)).
 pub(crate) fn handle_of(process: Pid) -> io::Result<OwnedFd> {
     let process = rustix::process::Pid::from_raw(process);
     let process = process.ok_or_else(|| io::Error::other("0 is no process"))?;
     Ok(pidfd_open(process, PidfdFlags::empty())?)
 }
 
-/// Kills the process; one that has ended stays so.
+/// Sends `SIGKILL`. Does nothing if the process has already exited.
 pub(crate) fn kill(process: &OwnedFd) {
     let _ = pidfd_send_signal(process, Signal::KILL);
 }

@@ -1,17 +1,28 @@
-//! Starts real programs, and lets somebody else answer their system calls.
+//! Starts unmodified Linux programs and intercepts their system calls.
 //!
-//! A seccomp filter makes the kernel hold a system call and send it to this process (`SECCOMP_RET_USER_NOTIF`). So a
-//! program needs no change, no library is loaded into it, and it does not matter in which language it is written. The
-//! filter says which calls are held; the others run as always.
+//! A seccomp filter suspends selected calls and sends them to a [`Supervisor`] in this process (seccomp_unotify(2));
+//! all other calls run normally. No library is preloaded, so this works for programs in any language.
 //!
-//! Clocks are read without a system call: the kernel maps functions for that, the vDSO, into each process. They are
-//! replaced at `execve` by functions that read a page of memory, which the supervisor writes (`clock`).
+//! Programs read clocks through the vDSO, without a system call. At `execve` its functions are replaced by ones that
+//! read a shared page, which the supervisor writes.
 //!
-//! A held call costs two switches between processes. A process answers its most frequent calls itself (`shortcut`,
-//! `quiet`).
+//! An intercepted call costs two context switches, so the most frequent calls are handled on a fast path inside the
+//! program's own process.
 //!
-//! **This is the only crate with unsafe code**, because the kernel's interfaces for this have no safe form in a library.
-//! It knows nothing of virtual time, and decides nothing.
+//! **This is the only crate with unsafe code**, because no library wraps these kernel interfaces safely. It provides
+//! mechanism only: virtual time and scheduling are in `retrial-kernel`.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `supervisor` | receives intercepted calls and responds to them |
+//! | `launch` | fork, resource limits, Landlock and exec |
+//! | `filter` | compiles the seccomp BPF filter |
+//! | `changed` | runs a call with different arguments, using ptrace(2) |
+//! | `image` | patches a process after `execve` |
+//! | `clock` | the replacements for the vDSO's functions |
+//! | `shortcut`, `quiet` | the fast path, and its conditions for calls without side effects |
+//! | `pages` | the memory shared with the program |
+//! | `memory`, `registers` | access to a program's memory and registers |
 
 #![cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 
@@ -36,5 +47,5 @@ pub use quiet::{Quiet, QuietCalls};
 pub use shortcut::Foreign;
 pub use supervisor::{Call, Exit, Happening, Supervisor};
 
-/// A process or a thread, by the kernel's number.
+/// A process or thread id of the host kernel.
 pub type Pid = i32;

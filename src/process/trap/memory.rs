@@ -4,7 +4,7 @@ use std::io;
 
 use crate::Pid;
 
-/// Reads up to `into.len()` bytes at an address, and returns their number: fewer only before a page that is not there.
+/// Reads up to `into.len()` bytes and returns how many. The read is short only if it reaches an unmapped page.
 pub(crate) fn read(process: Pid, address: u64, into: &mut [u8]) -> io::Result<usize> {
     if into.is_empty() {
         return Ok(0);
@@ -23,7 +23,7 @@ pub(crate) fn write(process: Pid, address: u64, bytes: &[u8]) -> io::Result<()> 
     }
     let local = libc::iovec { iov_base: bytes.as_ptr() as *mut libc::c_void, iov_len: bytes.len() };
     let remote = libc::iovec { iov_base: address as *mut libc::c_void, iov_len: bytes.len() };
-    // SAFETY: the kernel only reads `bytes`. What it writes into the other process does not concern this one.
+    // SAFETY: the kernel only reads `bytes`, and writes only to the other process.
     let written = unsafe { libc::process_vm_writev(process, &local, 1, &remote, 1, 0) };
     match usize::try_from(written) {
         Ok(written) if written == bytes.len() => Ok(()),

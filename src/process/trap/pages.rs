@@ -1,4 +1,4 @@
-//! Two pages that the supervisor shares with all processes of a program: numbers in the first, and code in the second.
+//! Two pages that the supervisor shares with all processes of a program: one of data and one of code.
 
 use std::{
     fs::File,
@@ -13,16 +13,16 @@ use std::{
 
 use rustix::fs::{MemfdFlags, memfd_create};
 
-/// The size of a page. The code refers to the page before it by this distance.
+/// The page size. The injected code finds the data page at this distance before its own.
 pub(crate) const PAGE: usize = 4096;
 
-/// The numbers with which the first page begins. The code knows them by their order.
+/// The 64-bit slots at the start of the data page. The assembly code depends on their order.
 #[derive(Clone, Copy)]
 pub(crate) enum Number {
     Monotonic,
     WallAhead,
     Step,
-    /// From this time on `clock_gettime` makes the system call.
+    /// The monotonic time after which `clock_gettime` makes a real system call.
     ReadsUntil,
     FreeCalls,
     Process,
@@ -33,14 +33,14 @@ pub(crate) enum Number {
     FreeCallsOfTurn,
     QuietCalls,
     QuietEnded,
-    /// How many addresses of futexes follow.
+    /// The number of futex addresses that follow.
     Awaited,
 }
 
-/// How many addresses of futexes there is room for.
+/// The capacity of the list of futex addresses.
 pub(crate) const AWAITED: usize = 128;
 
-/// How many numbers the first page has.
+/// The number of slots in the data page.
 pub(crate) const NUMBERS: usize = Number::Awaited as usize + 1 + AWAITED;
 
 #[derive(Debug)]
@@ -49,7 +49,7 @@ pub(crate) struct Pages {
     numbers: NonNull<[AtomicU64; NUMBERS]>,
 }
 
-// SAFETY: the numbers are atomic, so any thread may change them.
+// SAFETY: the slots are atomic, so any thread may access them.
 unsafe impl Send for Pages {}
 // SAFETY: as above.
 unsafe impl Sync for Pages {}
@@ -59,7 +59,7 @@ impl Pages {
         let memory = File::from(memfd_create("clocks", MemfdFlags::CLOEXEC)?);
         memory.set_len(2 * PAGE as u64)?;
         let protection = libc::PROT_READ | libc::PROT_WRITE;
-        // SAFETY: the kernel chooses an address where nothing is.
+        // SAFETY: with a null hint, the kernel picks an unused address.
         let first = unsafe {
             let nowhere = std::ptr::null_mut();
             libc::mmap(nowhere, PAGE, protection, libc::MAP_SHARED, memory.as_raw_fd(), 0)
@@ -73,13 +73,13 @@ impl Pages {
         self.memory.as_fd()
     }
 
-    /// Writes bytes at this distance from the first byte of the first page.
+    /// Writes bytes at this offset from the start of the data page.
     pub fn write(&self, offset: usize, bytes: &[u8]) -> io::Result<()> {
         self.memory.write_all_at(bytes, offset as u64)
     }
 
     fn numbers(&self) -> &[AtomicU64; NUMBERS] {
-        // SAFETY: the page is mapped as long as `self` lives, and begins with these numbers.
+        // SAFETY: the page stays mapped while `self` lives, and starts with these slots.
         unsafe { self.numbers.as_ref() }
     }
 
@@ -91,7 +91,7 @@ impl Pages {
         self.numbers()[number as usize].store(value, Ordering::Relaxed);
     }
 
-    /// Sets [`Number::Awaited`], and the addresses behind it.
+    /// Sets [`Number::Awaited`] and the addresses after it.
     pub fn set_awaited(&self, addresses: &[u64]) {
         self.set(Number::Awaited, addresses.len() as u64);
         let places = &self.numbers()[Number::Awaited as usize + 1..][..addresses.len()];

@@ -1,36 +1,37 @@
-//! Quiet calls: `gettid`, and a `FUTEX_WAKE` that finds no waiting thread. They change nothing but the time.
+//! No-op calls, which only advance the clock: `gettid`, and a `FUTEX_WAKE` without waiters.
 //!
-//! The supervisor says until when the same thread would go on after such a call. Up to then the
-//! [`shortcut`](crate::shortcut) answers them, moves the clock, and counts them.
+//! The supervisor sets a time up to which it would resume the same thread after such a call. Until then the
+//! [`shortcut`](crate::shortcut) handles them in the process, advances the clock and counts them.
 
 use crate::pages::{AWAITED, Number, Pages};
 
-/// The terms on which a thread answers its quiet calls itself, for one turn.
+/// The conditions under which the fast path handles no-op calls, valid for one turn.
 #[derive(Clone, Copy, Debug)]
 pub struct Quiet<'a> {
-    /// A call is held unless it ends before this time of the monotonic clock, in nanoseconds.
+    /// A call is intercepted unless it ends before this monotonic time, in nanoseconds.
     pub until: u64,
-    /// How long one call takes, in nanoseconds.
+    /// The virtual cost of one call, in nanoseconds.
     pub call_time: u64,
-    /// The answer to `gettid`.
+    /// The result of `gettid`.
     pub thread: i32,
-    /// The free calls that the thread has again after each quiet call.
+    /// The value to which each no-op call resets the budget of free calls.
     pub free_calls: u64,
-    /// The addresses of the futexes at which threads wait.
+    /// The futex addresses that have waiters.
     pub awaited: &'a [u64],
 }
 
-/// The quiet calls that a thread has answered itself.
+/// The no-op calls that the fast path has handled.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct QuietCalls {
     /// How many there were.
     pub count: u64,
-    /// When the last one ended, on the monotonic clock.
+    /// The monotonic time at which the last one ended, in nanoseconds.
     pub ended: u64,
 }
 
 impl Quiet<'_> {
-    /// Writes the terms into the pages. Without terms, or if there is no room for them, all quiet calls are held.
+    /// Writes the conditions to the shared page. With `None`, or too many futex addresses, all no-op calls are
+    /// intercepted.
     pub(crate) fn write(terms: Option<Self>, pages: &Pages) {
         let Some(terms) = terms.filter(|terms| terms.awaited.len() <= AWAITED) else {
             return pages.set(Number::QuietUntil, 0);
@@ -44,7 +45,7 @@ impl Quiet<'_> {
 }
 
 impl QuietCalls {
-    /// Returns the calls since the last look; `None` if there were none.
+    /// Returns and resets the count; `None` if it is zero.
     pub(crate) fn take(pages: &Pages) -> Option<Self> {
         let count = pages.get(Number::QuietCalls);
         pages.set(Number::QuietCalls, 0);

@@ -1,4 +1,4 @@
-//! The registers of a stopped thread, where processors differ.
+//! Architecture-specific access to the registers of a traced thread.
 
 use std::{io, mem::MaybeUninit};
 
@@ -19,7 +19,7 @@ pub(crate) fn ptrace(
 /// `NT_PRSTATUS`: the general registers.
 const GENERAL: usize = 1;
 
-/// The instruction that makes a system call, and how many bytes it takes.
+/// The machine code of the system call instruction.
 #[cfg(target_arch = "x86_64")]
 pub(crate) const SYSTEM_CALL: &[u8] = &[0x0f, 0x05];
 #[cfg(target_arch = "aarch64")]
@@ -61,10 +61,10 @@ impl Registers {
         self.0.rip
     }
 
-    /// Lets the next instruction, which is [`SYSTEM_CALL`], make this call.
+    /// Sets up the registers so that executing [`SYSTEM_CALL`] makes this call.
     pub fn set_call(&mut self, number: i64, arguments: [u64; 6]) {
         self.0.rax = number as u64;
-        // There is no earlier call that the kernel should begin again.
+        // Keeps the kernel from restarting an interrupted call.
         self.0.orig_rax = u64::MAX;
         self.set_arguments(arguments);
     }
@@ -92,7 +92,7 @@ impl Registers {
         self.0.pc
     }
 
-    /// Lets the next instruction, which is [`SYSTEM_CALL`], make this call.
+    /// Sets up the registers so that executing [`SYSTEM_CALL`] makes this call.
     pub fn set_call(&mut self, number: i64, arguments: [u64; 6]) {
         self.0.regs[8] = number as u64;
         self.set_arguments(arguments);

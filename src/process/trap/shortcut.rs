@@ -1,13 +1,14 @@
-//! Lets a process answer its most frequent calls itself, which saves two switches between processes for each.
+//! The fast path: a process handles its most frequent calls itself, which saves two context switches for each.
 //!
-//! An interpreter looks at thousands of files when it starts. The filter cannot read a path, so it holds all of these
-//! calls, although the supervisor only lets most of them run. So the supervisor changes the code that has made such a
-//! call: the instruction before it, which loads the call's number, becomes a jump to the shortcut. The shortcut carries out
-//! a call about a [`Foreign`] file, with a mark that the filter lets through, and it answers `getpid` and the
-//! [`quiet`](crate::quiet) calls. With any other call it returns to the program's own instruction, which is held as always.
+//! An interpreter looks up thousands of files at start-up. A seccomp filter cannot read paths, so it intercepts all of
+//! those calls, although the supervisor passes most of them through. The supervisor therefore patches the call site:
+//! the preceding instruction, which loads the call number, becomes a jump to the fast path. For a [`Foreign`] file, the
+//! fast path makes the call with a marker that the filter allows. It also handles `getpid` and the
+//! [`quiet`](crate::quiet) calls. For anything else it jumps back to the original system call instruction, which is
+//! intercepted as usual.
 //!
-//! A program gets the same answers without the shortcut, only later. That is so on ARM, for code of another form or far
-//! from the shared pages, and where the kernel forbids the change.
+//! The fast path affects only speed. It is not used on ARM, for call sites of another form or out of jump range of the
+//! shared pages, or where the kernel forbids the patch.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,60 +26,60 @@ use crate::{
     registers::SYSTEM_CALL,
 };
 
-/// Places in the shared pages: the list of [`Foreign::except`], the shortcut, and an entry to it for each changed call.
+/// Offsets in the shared pages: the [`Foreign::except`] list, the fast path's code, and one trampoline per call site.
 const EXCEPTIONS: usize = 8 * NUMBERS;
 const SHORTCUT: usize = PAGE + PAGE / 4;
 const ENTRIES: usize = PAGE + PAGE / 2;
 const ENTRY_BYTES: usize = 32;
 
-/// A longer beginning of a path is cut, so that more calls are held.
+/// Longer prefixes are truncated, which only causes more calls to be intercepted.
 const LONGEST_EXCEPTION: usize = 255;
 
-/// The first bytes of the instructions `mov eax, number` and `jmp distance`. Both have four more.
+/// The opcodes of `mov eax, imm32` and `jmp rel32`. Both instructions are five bytes long.
 const LOAD: u8 = 0xb8;
 const JUMP: u8 = 0xe9;
 const INSTRUCTION_BYTES: u64 = 5;
 
-/// `mov r9, [rsp + 8]`: the instruction before the call in glibc's function `syscall`, which takes any number.
+/// `mov r9, [rsp + 8]`: the instruction before the call in glibc's generic `syscall` function.
 const LOAD_SIXTH: Instruction = [0x4c, 0x8b, 0x4c, 0x24, 0x08];
 
-/// The calls that the shortcut answers without the system.
+/// The calls that the fast path handles without entering the kernel.
 const ANSWERED: [i64; 3] = [libc::SYS_getpid, libc::SYS_gettid, libc::SYS_futex];
 
 /// An instruction that a jump can replace.
 type Instruction = [u8; INSTRUCTION_BYTES as usize];
 
-/// The files about which the supervisor has nothing to say: it would let each call run that opens one or asks for its
-/// status.
+/// Defines the external files: those that need no virtualisation, so that opening them or reading their metadata is
+/// always passed through.
 pub struct Foreign<'a> {
-    /// A path is foreign if it begins with `/`, has neither `//` nor `./`, and begins with the bytes of none of these.
+    /// A path is external if it is absolute, contains neither `//` nor `./`, and has none of these prefixes.
     pub except: &'a [&'a Path],
-    /// A plain file or folder is also foreign if its status last changed before this second of the real clock.
+    /// A regular file or directory is also external if its ctime is before this real Unix time, in seconds.
     pub before: u64,
 }
 
-/// A place in a program's code that makes a system call.
+/// A call site in a program's code.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Site {
-    /// The address behind the call's instruction.
+    /// The address after the system call instruction.
     pub behind: u64,
     pub number: u32,
 }
 
-/// The code that was changed.
+/// The patched call sites.
 #[derive(Debug, Default)]
 pub(crate) struct Shortcuts {
     processes: BTreeMap<Pid, Loaded>,
-    /// The address and the instruction that each entry replaces. Processes share them.
+    /// The address and instruction that each trampoline replaces. All processes share the trampolines.
     entries: Vec<(u64, Instruction)>,
 }
 
-/// A process that has loaded a program. Its children keep the changes, and get no further ones.
+/// A process that has called `execve`. Its forked children inherit its patches and get no further ones.
 #[derive(Debug)]
 struct Loaded {
-    /// Its address of the shared pages.
+    /// The address at which it maps the shared pages.
     pages: u64,
-    /// The calls that were looked at, by the address behind them.
+    /// The call sites already examined, by return address.
     seen: BTreeSet<u64>,
 }
 
@@ -91,9 +92,9 @@ impl Shortcuts {
         self.processes.remove(&process);
     }
 
-    /// Puts the shortcut into the pages.
+    /// Writes the fast path's code and configuration to the shared pages.
     pub fn install(pages: &Pages, foreign: &Foreign) -> io::Result<()> {
-        // Each ends with a zero, and an empty one ends the list.
+        // NUL-terminated strings; an empty one ends the list.
         let mut list = Vec::new();
         for path in foreign.except {
             list.extend(path.as_os_str().as_bytes().iter().take(LONGEST_EXCEPTION));
@@ -105,7 +106,7 @@ impl Shortcuts {
         pages.write(SHORTCUT, code())
     }
 
-    /// Lets a call take the shortcut from now on, where that is possible.
+    /// Patches a call site to use the fast path; `None` if that is not possible or was already tried.
     pub fn add(&mut self, pages: &Pages, process: Pid, site: Site) -> Option<()> {
         let number = i64::from(site.number);
         let is_known = ON_FILES.contains(&number) || ANSWERED.contains(&number);
@@ -124,25 +125,26 @@ impl Shortcuts {
         let entry = Some(ENTRIES + index * ENTRY_BYTES).filter(|entry| *entry < 2 * PAGE)?;
         let to_entry = jump(at, loaded.pages + entry as u64)?;
         if known.is_none() {
-            // The instruction; movabs rcx, behind; jmp shortcut. A system call changes rcx anyway.
+            // The trampoline: the displaced instruction; movabs rcx, return address; jmp fast path. `syscall` clobbers
+            // rcx anyway.
             let mut code = [&found[..], &[0x48, 0xb9], &site.behind.to_le_bytes()].concat();
             code.extend(jump((entry + code.len()) as u64, SHORTCUT as u64)?);
             pages.write(entry, &code).ok()?;
             self.entries.push((at, found));
         }
-        // Through this file the process gets a copy of the page, as for a debugger's breakpoint.
+        // A write through this file gives the process a private copy of the page, as for a debugger's breakpoint.
         let memory = OpenOptions::new().write(true).open(format!("/proc/{process}/mem")).ok()?;
         memory.write_all_at(&to_entry, at).ok()
     }
 }
 
-/// Returns the instruction that jumps from its own address to another one; `None` if that is too far.
+/// Encodes a `jmp rel32` located at `from`; `None` if `to` is out of range.
 fn jump(from: u64, to: u64) -> Option<Vec<u8>> {
     let distance = i32::try_from(to as i64 - (from + INSTRUCTION_BYTES) as i64).ok()?;
     Some([&[JUMP][..], &distance.to_le_bytes()].concat())
 }
 
-// It gets the registers of the call, and in rcx the address behind it. As a system call, it changes rax, rcx and r11.
+// Entered with the call's registers, and the return address in rcx. Like `syscall`, it clobbers rax, rcx and r11.
 #[cfg(target_arch = "x86_64")]
 core::arch::global_asm!(
     ".pushsection .text.retrial_shortcut, \"ax\", @progbits",
@@ -171,7 +173,7 @@ core::arch::global_asm!(
     "    jne .Lhold",
     "    mov rax, [r8 + {process}]",
     "    jmp .Ldone",
-    // The address is in rdi. If no thread waits there, r11 counts down to the answer.
+    // The address is in rdi. If it has no waiter, r11 counts down to 0, which is the result.
     ".Lfutex:",
     "    cmp esi, {wake}",
     "    jne .Lhold",
@@ -183,7 +185,7 @@ core::arch::global_asm!(
     "    je .Lhold",
     "    dec r11",
     "    jmp .Lnext_address",
-    // The answer is in r11.
+    // The result is in r11.
     ".Lquiet:",
     "    mov rcx, [r8 + {monotonic}]",
     "    add rcx, [r8 + {call_time}]",
@@ -235,7 +237,7 @@ core::arch::global_asm!(
     "    mov r9d, {mark}",
     "    syscall",
     "    jmp .Ldone",
-    // Asking changes nothing, so the call can still be held if the answer shows no foreign file.
+    // A stat has no side effects, so the call can still be intercepted if the file turns out not to be external.
     ".Lby_status:",
     "    cmp eax, {openat}",
     "    je .Lhold",
@@ -291,11 +293,11 @@ core::arch::global_asm!(
     working_directory = const libc::AT_FDCWD,
     mode = const std::mem::offset_of!(libc::stat, st_mode),
     changed = const std::mem::offset_of!(libc::stat, st_ctime),
-    // Links and all devices have the second bit, too.
+    // Symbolic links and block devices have the `S_IFCHR` bit too.
     special = const libc::S_IFIFO | libc::S_IFCHR,
 );
 
-/// The shortcut as bytes that run in the shared pages.
+/// The fast path's machine code, to be copied to the shared pages.
 #[cfg(target_arch = "x86_64")]
 fn code() -> &'static [u8] {
     unsafe extern "C" {

@@ -1,4 +1,4 @@
-//! Receives the held calls of a program and of all processes that it starts, and answers them.
+//! Receives the intercepted calls of a program and its descendants, and responds to them (seccomp_unotify(2)).
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -17,51 +17,53 @@ use crate::{
     shortcut::{Foreign, Shortcuts, Site},
 };
 
-/// A system call that waits for its answer.
+/// An intercepted system call. Its thread is suspended until the supervisor responds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Call {
-    /// The thread that makes it.
+    /// The calling thread.
     pub thread: Pid,
-    /// Its number on this processor.
+    /// The system call number, which depends on the architecture.
     pub number: u32,
-    /// The arguments as the kernel gets them.
+    /// The raw arguments.
     pub arguments: [u64; 6],
-    /// The address behind its instruction.
+    /// The address after the system call instruction.
     behind: u64,
     id: u64,
 }
 
-/// A step of a program.
+/// An event in a supervised program.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Happening {
-    /// A thread waits for the answer to a call.
+    /// A thread has made an intercepted call.
     Called(Call),
-    /// A process has ended.
+    /// A process has exited.
     Ended(Pid),
 }
 
-/// How the first process ended.
+/// How the initial process terminated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Exit {
-    /// With this exit code.
+    /// It exited with this code.
     Code(i32),
-    /// By this signal.
+    /// It was killed by this signal.
     Signal(i32),
 }
 
-/// Holds the system calls of a program. Dropping it kills all of the program's processes.
+/// Intercepts the system calls of a program. Dropping it kills all of the program's processes.
+///
+/// Unless noted otherwise, an error is that of the underlying call to the host kernel.
 #[derive(Debug)]
 pub struct Supervisor {
     first: Pid,
     listener: OwnedFd,
     has_same_addresses: bool,
     processes: BTreeMap<Pid, OwnedFd>,
-    /// Calls that came while another one was waited for.
+    /// Calls that arrived while waiting for a specific thread.
     early: VecDeque<Call>,
-    /// Signals that came while a thread was led to a call, and have to be sent again.
+    /// Signals that ptrace suppressed while a call was being restarted, and that must be resent.
     pub(crate) late_signals: Vec<(Pid, i32)>,
     has_reaped: bool,
-    /// The last descriptor that is not held, for what a process needs while it loads a program.
+    /// The highest real descriptor, through which the shared pages are passed across `execve`.
     spare: i32,
     pages: Pages,
     shortcuts: Shortcuts,
@@ -69,10 +71,10 @@ pub struct Supervisor {
 }
 
 impl Supervisor {
-    /// Starts a program. Its first call is the `execve` of itself, see [`Supervisor::load`].
+    /// Starts a program. Its first intercepted call is its own `execve`; see [`Supervisor::load`].
     ///
     /// # Errors
-    /// Fails if the kernel lacks what is needed (Linux 5.19) or forbids it.
+    /// Fails on kernels before Linux 5.19, or if a container forbids seccomp notifications.
     pub fn start(launch: &Launch) -> io::Result<Self> {
         let pages = Pages::new()?;
         pages.write(PAGE, clock::code())?;
@@ -94,18 +96,17 @@ impl Supervisor {
         })
     }
 
-    /// Returns the program's first process.
+    /// Returns the pid of the initial process.
     pub fn first(&self) -> Pid {
         self.first
     }
 
-    /// False if the kernel was not allowed to place the program's memory at the same addresses in each run.
+    /// False if address space layout randomisation could not be disabled.
     pub fn has_same_addresses(&self) -> bool {
         self.has_same_addresses
     }
 
-    /// Waits for the next call of any thread, or the end of a process. Returns `None` if neither comes within
-    /// `patience`.
+    /// Waits for the next intercepted call or process exit. Returns `None` after `patience` of real time.
     pub fn next(&mut self, patience: Duration) -> io::Result<Option<Happening>> {
         if let Some(call) = self.early.pop_front() {
             return Ok(Some(Happening::Called(call)));
@@ -132,7 +133,7 @@ impl Supervisor {
                 }
                 continue;
             }
-            // The listener hangs up a while before the last process has ended. `poll` skips a negative descriptor.
+            // The listener hangs up shortly before the last process exits. poll(2) ignores a negative descriptor.
             if watched[0].revents & libc::POLLHUP != 0 {
                 watched[0].fd = -1;
             }
@@ -148,7 +149,7 @@ impl Supervisor {
         }
     }
 
-    /// Waits for the next call of one thread, which is about to make it.
+    /// Waits for the imminent call of one thread, and queues those of others.
     pub(crate) fn receive_from(&mut self, thread: Pid) -> io::Result<Call> {
         loop {
             match self.receive()? {
@@ -161,10 +162,10 @@ impl Supervisor {
 
     /// Receives a call; `None` if its thread was killed meanwhile.
     fn receive(&self) -> io::Result<Option<Call>> {
-        // SAFETY: all of its fields are numbers, and the kernel wants zeros.
+        // SAFETY: all fields are integers, and the kernel requires the struct to be zeroed.
         let mut held: libc::seccomp_notif = unsafe { std::mem::zeroed() };
         let request = libc::SECCOMP_IOCTL_NOTIF_RECV;
-        // SAFETY: the kernel writes into a live structure of its own type.
+        // SAFETY: the pointer is to a live struct of the type that this ioctl writes.
         let result = unsafe { libc::ioctl(self.listener.as_raw_fd(), request, &raw mut held) };
         if result == 0 {
             return Ok(Some(Call {
@@ -182,14 +183,14 @@ impl Supervisor {
         }
     }
 
-    /// Answers a call: with its result, or with a negative error number. Does nothing if its thread has died.
+    /// Completes a call with a result or a negated error number. Does nothing if its thread has died.
     pub fn answer(&self, call: &Call, result: i64) -> io::Result<()> {
         let is_error = (-4095..0).contains(&result);
         let (value, error) = if is_error { (0, result as i32) } else { (result, 0) };
         self.respond(call, libc::seccomp_notif_resp { id: call.id, val: value, error, flags: 0 })
     }
 
-    /// Lets the kernel carry out a call.
+    /// Passes a call through to the kernel (`SECCOMP_USER_NOTIF_FLAG_CONTINUE`).
     pub fn let_run(&self, call: &Call) -> io::Result<()> {
         let flags = libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32;
         self.respond(call, libc::seccomp_notif_resp { id: call.id, val: 0, error: 0, flags })
@@ -197,7 +198,7 @@ impl Supervisor {
 
     fn respond(&self, call: &Call, mut response: libc::seccomp_notif_resp) -> io::Result<()> {
         let request = libc::SECCOMP_IOCTL_NOTIF_SEND;
-        // SAFETY: the kernel reads a live structure of its own type.
+        // SAFETY: the pointer is to a live struct of the type that this ioctl reads.
         let result = unsafe { libc::ioctl(self.listener.as_raw_fd(), request, &raw mut response) };
         if result == 0 {
             return Ok(());
@@ -209,14 +210,13 @@ impl Supervisor {
         Err(error)
     }
 
-    /// Lets a process carry out its `execve` call, and prepares the new program: its clocks show what [`Self::set_clock`]
-    /// says, and its libraries make their seeds from `random`. Returns false if the call failed; the old program then goes
-    /// on.
+    /// Passes an `execve` through and prepares the new image: its clocks follow [`Self::set_clock`], and `random`
+    /// becomes its `AT_RANDOM` bytes. Returns false if the call failed, in which case the old program continues.
     pub fn load(&mut self, call: &Call, process: Pid, random: [u8; 16]) -> io::Result<bool> {
         self.give(call, self.pages.memory(), self.spare)?;
         let options = libc::PTRACE_O_TRACEEXEC as usize;
         ptrace(libc::PTRACE_SEIZE, call.thread, 0, options)?;
-        // The thread stops when the call is over, even if it failed.
+        // Stop the thread after the call, even if it fails.
         ptrace(libc::PTRACE_INTERRUPT, call.thread, 0, 0)?;
         self.let_run(call)?;
         let status = image::wait_for_stop(call.thread)?;
@@ -225,7 +225,8 @@ impl Supervisor {
             image::detach(call.thread)?;
             return Ok(false);
         }
-        // It has stopped within the call. Its registers can be changed at the next stop, before its first instruction.
+        // The exec stop is inside the call. Registers can be changed only at the next stop, before the first
+        // instruction.
         ptrace(libc::PTRACE_INTERRUPT, process, 0, 0)?;
         ptrace(libc::PTRACE_CONT, process, 0, 0)?;
         image::wait_for_stop(process)?;
@@ -235,12 +236,13 @@ impl Supervisor {
         Ok(true)
     }
 
-    /// Keeps the kernel from giving the caller's files this number, because the supervisor keeps that descriptor.
+    /// Occupies a descriptor number in the caller with `/dev/null`, so that the kernel does not allocate a number that
+    /// the supervisor emulates.
     pub fn reserve(&self, call: &Call, number: i32) -> io::Result<()> {
         self.give(call, open_null()?.as_fd(), number)
     }
 
-    /// Gives the caller a descriptor under this number, which it keeps when it loads a program.
+    /// Installs a descriptor in the caller under this number, without close-on-exec.
     fn give(&self, call: &Call, descriptor: BorrowedFd, number: i32) -> io::Result<()> {
         let mut given = libc::seccomp_notif_addfd {
             id: call.id,
@@ -250,18 +252,18 @@ impl Supervisor {
             newfd_flags: 0,
         };
         let request = libc::SECCOMP_IOCTL_NOTIF_ADDFD;
-        // SAFETY: the kernel reads a live structure of its own type.
+        // SAFETY: the pointer is to a live struct of the type that this ioctl reads.
         let number = unsafe { libc::ioctl(self.listener.as_raw_fd(), request, &raw mut given) };
         if number < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
     }
 
-    /// Notices the end of a process that the program has started.
+    /// Starts watching a descendant process, so that [`Self::next`] reports its exit.
     pub fn watch(&mut self, process: Pid) -> io::Result<()> {
         self.processes.insert(process, handle_of(process)?);
         Ok(())
     }
 
-    /// Returns how the first process ended; `None` while it runs.
+    /// Reaps the initial process and returns its exit status; `None` if it is still running.
     pub fn exit(&mut self) -> io::Result<Option<Exit>> {
         let mut status = 0;
         // SAFETY: the kernel writes the status into a live variable.
@@ -281,32 +283,32 @@ impl Supervisor {
         }
     }
 
-    /// Sends a signal to one thread. It takes effect when the thread's present call is answered.
+    /// Sends a signal to one thread (tgkill(2)). It is delivered when the thread's current call completes.
     pub fn signal(&self, process: Pid, thread: Pid, signal: i32) -> io::Result<()> {
-        // SAFETY: no memory is involved.
+        // SAFETY: the call takes no pointers.
         let result = unsafe { libc::syscall(libc::SYS_tgkill, process, thread, signal) };
         if result == -1 { Err(io::Error::last_os_error()) } else { Ok(()) }
     }
 
-    /// Sends a signal to a process. One of its threads takes it when its present call is answered.
+    /// Sends a signal to a process (kill(2)). It is delivered when the current call of one of its threads completes.
     pub fn signal_process(&self, process: Pid, signal: i32) -> io::Result<()> {
-        // SAFETY: no memory is involved.
+        // SAFETY: the call takes no pointers.
         let result = unsafe { libc::kill(process, signal) };
         if result == -1 { Err(io::Error::last_os_error()) } else { Ok(()) }
     }
 
-    /// Reads up to `into.len()` bytes of a process's memory, and returns their number: fewer only before a page that is
-    /// not there.
+    /// Reads up to `into.len()` bytes of a process's memory and returns how many. The read is short only if it reaches
+    /// an unmapped page.
     pub fn read(&self, process: Pid, address: u64, into: &mut [u8]) -> io::Result<usize> {
         memory::read(process, address, into)
     }
 
-    /// Writes all bytes into a process's memory, or fails.
+    /// Writes to a process's memory. A partial write fails with `EFAULT`.
     pub fn write(&self, process: Pid, address: u64, bytes: &[u8]) -> io::Result<()> {
         memory::write(process, address, bytes)
     }
 
-    /// Returns the time that the program has reached by reading its clocks.
+    /// Returns the program's monotonic time in nanoseconds, including the cost of its clock reads.
     pub fn clock(&self) -> u64 {
         self.pages.get(Number::Monotonic)
     }
@@ -319,43 +321,43 @@ impl Supervisor {
         self.pages.set(Number::ReadsUntil, clock.monotonic + clock::MOST_READINGS * clock.step);
     }
 
-    /// Says which files the shortcut may look at. Comes before [`Self::shorten`].
+    /// Installs the fast path and defines the files that it may handle. Must precede [`Self::shorten`].
     pub fn set_foreign(&self, foreign: &Foreign) -> io::Result<()> {
         Shortcuts::install(&self.pages, foreign)
     }
 
-    /// Lets the code that has made this call take the shortcut from now on, where that is possible. No thread of the
-    /// process may be running.
+    /// Patches the site of this call to use the fast path, if possible. No thread of the process may be running.
     pub fn shorten(&mut self, process: Pid, call: &Call) {
         self.shortcuts.add(&self.pages, process, Site { behind: call.behind, number: call.number });
     }
 
-    /// Returns how many free calls are left. The shortcut takes one for each call that it answers, but never the last.
+    /// Returns the remaining budget of free calls, which take no virtual time. The fast path uses one for each call
+    /// that it handles, but never the last.
     pub fn free_calls(&self) -> u64 {
         self.pages.get(Number::FreeCalls)
     }
 
-    /// Sets that number. It must be 0 while more than one thread runs.
+    /// Sets the budget of free calls. It must be 0 while more than one thread is running.
     pub fn set_free_calls(&self, calls: u64) {
         self.pages.set(Number::FreeCalls, calls);
     }
 
-    /// Sets the shortcut's answer to `getpid`.
+    /// Sets the fast path's result for `getpid`.
     pub fn set_process_number(&self, number: i32) {
         self.pages.set(Number::Process, number as u64);
     }
 
-    /// Lets the thread that goes on answer its quiet calls itself, while it has free calls. `None` forbids it.
+    /// Lets the fast path handle the next thread's no-op calls while it has free calls left. `None` disables that.
     pub fn set_quiet(&self, terms: Option<Quiet>) {
         Quiet::write(terms, &self.pages);
     }
 
-    /// Returns the quiet calls that were not held since the last look.
+    /// Returns the no-op calls that the fast path has handled since this was last called.
     pub fn take_quiet_calls(&self) -> Option<QuietCalls> {
         QuietCalls::take(&self.pages)
     }
 
-    /// Waits until an ended thread has left: the kernel then clears the number at this address.
+    /// Spins until an exiting thread is gone, which is when the kernel zeroes its `clear_child_tid` word at `address`.
     pub fn wait_for_departure(&self, process: Pid, address: u64) {
         let mut number = [1; 4];
         while memory::read(process, address, &mut number).is_ok() && number != [0; 4] {
@@ -364,13 +366,13 @@ impl Supervisor {
     }
 }
 
-/// `SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP`: program and supervisor take turns, so each wakes the other on its own processor.
+/// `SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP`: program and supervisor alternate, so each wakes the other on its own CPU.
 const WAKE_HERE: libc::c_ulong = 1;
 
-/// Asks for cheaper switches. A kernel before 6.6 does not know them, and goes on as it is.
+/// Requests cheaper context switches. Kernels before 6.6 reject the flag, which is harmless.
 fn wake_here(listener: &OwnedFd) {
     let request = libc::SECCOMP_IOCTL_NOTIF_SET_FLAGS;
-    // SAFETY: the argument is a number.
+    // SAFETY: the argument is an integer.
     unsafe { libc::ioctl(listener.as_raw_fd(), request, WAKE_HERE) };
 }
 
@@ -382,7 +384,7 @@ impl Drop for Supervisor {
     fn drop(&mut self) {
         self.processes.values().for_each(kill);
         if !self.has_reaped {
-            // SAFETY: no memory is involved. The process was killed, so this returns at once.
+            // SAFETY: the status pointer may be null. The process has been killed, so this returns promptly.
             unsafe { libc::waitpid(self.first, std::ptr::null_mut(), 0) };
         }
     }

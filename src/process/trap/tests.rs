@@ -1,4 +1,4 @@
-//! Runs programs that every Linux has.
+//! Runs programs that every Linux system has.
 
 #![cfg_attr(not(target_arch = "x86_64"), allow(dead_code, reason = "the fast path is x86-64 only"))]
 
@@ -105,7 +105,7 @@ fn a_program_that_does_not_exist_is_an_error() {
     assert_eq!(nothing.exit().unwrap(), Some(Exit::Code(127)));
 }
 
-/// Lets a shell look at a path a hundred times, and returns how many of these calls were held.
+/// Makes a shell stat a path 100 times, and returns how many of those calls were intercepted.
 fn held_looks(path: &str, foreign: &Foreign, free_calls: u64) -> usize {
     let script = format!("for i in {}; do [ -d {path} ]; done; exit 0", "x ".repeat(100));
     let mut shell = start("/bin/sh", &["-c", &script], &[libc::SYS_newfstatat]);
