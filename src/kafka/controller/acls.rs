@@ -1,4 +1,4 @@
-//! Access control entries (`AclControlManager`, `AclApis`).
+//! Access control lists (`AclControlManager`, `AclApis`).
 
 use kafka_protocol::messages::{
     create_acls_request::AclCreation,
@@ -18,13 +18,13 @@ use super::{
 };
 use crate::prelude::*;
 
-/// Records that one request may write (`QuorumController.MAX_RECORDS_PER_USER_OP`).
+/// Maximum number of records that one request may write (`QuorumController.MAX_RECORDS_PER_USER_OP`).
 const MAX_RECORDS: usize = 10_000;
-/// The level of `metadata.version` from which the host of an entry may be a subnet.
+/// The lowest `metadata.version` level at which an ACL's host may be a CIDR subnet.
 const SUBNETS_SINCE: i16 = 32;
 
 impl Controller {
-    /// Answers CreateAcls.
+    /// Handles CreateAcls.
     pub fn handle_create_acls(
         &mut self,
         now: Instant,
@@ -34,7 +34,7 @@ impl Controller {
     ) {
         let mut random = choices.stream();
         let mut records = Vec::new();
-        // Entries of this request, which the image does not have yet.
+        // ACLs added by this request, which are not in the image yet.
         let mut new: Vec<Acl> = Vec::new();
         let results = request.body.creations.iter().map(|creation| {
             let result = AclCreationResult::default();
@@ -75,14 +75,14 @@ impl Controller {
         }
     }
 
-    /// Answers DeleteAcls with the entries that its filters removed.
+    /// Handles DeleteAcls. The response lists the ACLs that each filter removed.
     pub fn handle_delete_acls(
         &mut self,
         now: Instant,
         request: Request<DeleteAclsRequest>,
         effects: &mut Vec<Effect>,
     ) {
-        // Two filters may find the same entry.
+        // Two filters may match the same ACL.
         let mut removed: SortedMap<Uuid, MetadataRecord> = SortedMap::new();
         let results = request.body.filters.iter().map(|asked| {
             let result = DeleteAclsFilterResult::default();
@@ -99,7 +99,7 @@ impl Controller {
         self.decide(now, request.token, Decision { records, response }, effects);
     }
 
-    /// Adds the records that remove the entries of one filter, and returns these entries.
+    /// Adds removal records for the ACLs that match one filter, and returns these ACLs.
     fn remove_matching(
         &self,
         asked: &DeleteAclsFilter,
@@ -123,7 +123,7 @@ fn refused(result: AclCreationResult, code: ResponseError, message: String) -> A
     result.with_error_code(code.code()).with_error_message(Some(wire::text(message)))
 }
 
-/// Reads an entry of CreateAcls (`AclControlManager.validateNewAcl`).
+/// Validates an entry of CreateAcls (`AclControlManager.validateNewAcl`).
 fn acl(creation: &AclCreation) -> Result<Acl, Refusal> {
     let acl = Acl {
         resource_type: ResourceType::from_code(creation.resource_type)
@@ -160,7 +160,7 @@ fn invalid_code(what: &str, code: i8) -> Refusal {
     (ResponseError::InvalidRequest, format!("Invalid {what} {code}"))
 }
 
-/// Reads a filter of DeleteAcls (`AclControlManager.validateFilter`).
+/// Validates a filter of DeleteAcls (`AclControlManager.validateFilter`).
 fn filter(asked: &DeleteAclsFilter) -> Result<AclFilter, Refusal> {
     Ok(AclFilter {
         resource_type: Choice::from_code(asked.resource_type_filter, ResourceType::from_code)

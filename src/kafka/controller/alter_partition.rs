@@ -1,11 +1,11 @@
-//! AlterPartition: a leader proposes another ISR (KIP-497), and must prove that it knows the current state.
+//! AlterPartition: a leader proposes a new ISR (KIP-497), and its epochs must show that it knows the current state.
 //!
-//! The errors tell the leader what to do:
+//! What the errors mean:
 //!
-//! - NOT_CONTROLLER: this controller is behind the leader.
-//! - FENCED_LEADER_EPOCH: the leader is behind.
-//! - INVALID_UPDATE_VERSION: the partition changed meanwhile.
-//! - INELIGIBLE_REPLICA: a broker is fenced or stopping (KIP-841), or has another incarnation (KIP-903).
+//! - NOT_CONTROLLER: this controller's state is older than the leader's.
+//! - FENCED_LEADER_EPOCH: the leader's epoch is stale.
+//! - INVALID_UPDATE_VERSION: the partition changed in the meantime.
+//! - INELIGIBLE_REPLICA: a broker is fenced or shutting down (KIP-841), or its broker epoch is stale (KIP-903).
 
 use kafka_protocol::messages::{
     BrokerId as WireBrokerId,
@@ -20,14 +20,14 @@ use super::{
 };
 use crate::prelude::*;
 
-/// The ISR that a leader proposes, with the incarnation of each member that it saw in sync.
+/// The ISR that a leader proposes, with the broker epoch in which it saw each member in sync.
 struct WantedIsr {
     members: Vec<(BrokerId, BrokerEpoch)>,
     recovery: LeaderRecoveryState,
 }
 
 impl WantedIsr {
-    /// Reads a proposal; `None` if the recovery state is invalid. Version 2 of the request has no broker epochs.
+    /// Parses a proposal; `None` if the recovery state is invalid. Version 2 of the request has no broker epochs.
     fn of(data: &PartitionData) -> Option<Self> {
         let plain = data.new_isr.iter().map(|id| (wire::broker(*id), BrokerEpoch::NONE));
         let with_epochs = data
@@ -44,7 +44,7 @@ impl WantedIsr {
 }
 
 impl Controller {
-    /// Answers AlterPartition, with which a leader changes the ISR.
+    /// Handles AlterPartition, with which a leader changes the ISR.
     pub fn handle_alter_partition(
         &mut self,
         now: Instant,
@@ -124,7 +124,8 @@ impl Controller {
             }
             records.push(record);
         }
-        // Only the end of a reassignment changes the leader here. The change is valid; the error tells the old leader.
+        // The leader changes here only if this completes a reassignment. The change is applied, and the error just
+        // notifies the old leader.
         if altered.leader == leader { Ok(altered) } else { Err(ResponseError::NewLeaderElected) }
     }
 

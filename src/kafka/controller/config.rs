@@ -1,4 +1,4 @@
-//! The configuration of a controller: settings, and behaviours of earlier Kafka releases.
+//! The configuration of a controller: settings, and switches for historical bugs.
 
 use std::{sync::Arc, time::Duration};
 
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "kebab-case")]
 pub enum EligibleLeaders {
     /// Before `eligible.leader.replicas.version` 1: the last replica stays in the ISR even when it fails, and is
-    /// elected again whatever records it lost.
+    /// elected again even if it has lost records.
     Off,
     #[default]
     #[serde(rename = "kip-966")]
@@ -33,17 +33,17 @@ pub enum AlterPartitionBrokerEpoch {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum BrokerEpochCheck {
-    /// As before KIP-380: requests of an earlier incarnation are valid.
+    /// As before KIP-380: requests from an earlier incarnation are accepted.
     Off,
     #[default]
     On,
 }
 
-/// A broker's reaction to STALE_BROKER_EPOCH; it takes effect in the broker.
+/// How a broker reacts to STALE_BROKER_EPOCH. This switch is read by the broker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum StaleBrokerEpoch {
-    /// It sends heartbeats with its old epoch for ever. Every release.
+    /// It keeps sending heartbeats with its old epoch forever. Every release.
     AsksOn,
     /// The broker registers again, and gets a new epoch.
     #[default]
@@ -54,14 +54,14 @@ pub enum StaleBrokerEpoch {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DirectoryCheck {
-    /// Before 3.7: the controller knew no directories, and treated a broker with a new disk as before.
+    /// Before 3.7: the controller did not track directories, so it could not detect that a broker had a new disk.
     Off,
     #[default]
     #[serde(rename = "kip-858")]
     Kip858,
 }
 
-/// Choices of Kafka's behaviour, each read in one place. The defaults are Kafka's, except for [`StaleBrokerEpoch`].
+/// Switches for historical bugs, each read in one place. The defaults match Kafka, except for [`StaleBrokerEpoch`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
 #[allow(missing_docs)]
@@ -73,7 +73,7 @@ pub struct Policies {
     pub directory_check: DirectoryCheck,
 }
 
-/// The settings of a controller, which stay while it is active.
+/// The settings of a controller, fixed for as long as it is active.
 #[derive(Clone, Debug)]
 #[allow(missing_docs)]
 pub struct ControllerConfig {
@@ -90,10 +90,10 @@ pub struct ControllerConfig {
     pub unclean_election_interval: Duration,
     /// `metadata.max.idle.interval.ms`: the interval of NoOp records; `None` for never.
     pub no_op_interval: Option<Duration>,
-    /// True if all nodes of the cluster run in this controller's process. Then a broker that registers again has lost
-    /// its previous process for certain, and need not wait until that one's session ends.
+    /// True if all nodes of the cluster run in this controller's process. A broker that registers again has then
+    /// certainly lost its previous incarnation, and need not wait for that session to expire.
     pub one_process: bool,
-    /// The least `segment.bytes` of a topic.
+    /// The minimum `segment.bytes` that a topic may set.
     pub smallest_segment: i64,
     pub policies: Policies,
 }

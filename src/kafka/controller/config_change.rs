@@ -1,4 +1,4 @@
-//! Changes of settings, computed from the earlier ones without the cluster's state.
+//! Applying a configuration change to the existing settings. Independent of the cluster state.
 
 use retrial_config::{Kind, Side, find};
 
@@ -8,14 +8,14 @@ use crate::prelude::*;
 /// A requested change of a topic's or node's settings.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ConfigChange {
-    /// Exactly these settings.
+    /// AlterConfigs: replaces all settings with these.
     Replace(SortedMap<String, String>),
-    /// Each of these settings by itself.
+    /// IncrementalAlterConfigs: changes only the named settings.
     Adjust(SortedMap<String, Adjustment>),
 }
 
 impl ConfigChange {
-    /// Returns the settings that get a value, with it. Settings that only lose theirs are left out.
+    /// Returns the name and value of each setting that is given a value. Deletions are omitted.
     pub fn values(&self) -> Vec<(&str, &str)> {
         match self {
             ConfigChange::Replace(settings) => {
@@ -50,7 +50,7 @@ pub enum Adjustment {
     Set(String),
     /// Restores the default.
     Delete,
-    /// Adds parts to a list, unless it has them.
+    /// Appends elements to a list, skipping those that it already contains.
     Append(String),
     /// Removes elements of a list.
     Subtract(String),
@@ -94,7 +94,7 @@ pub fn altered(
     Ok(settings)
 }
 
-/// Returns the parts of a list, or of its default if it is not set.
+/// Returns the elements of a list setting, or of its default if it is not set.
 fn list(
     side: Side,
     operation: &str,
@@ -110,8 +110,8 @@ fn list(
     Ok(text.split(',').filter(|part| !part.is_empty()).map(str::to_owned).collect())
 }
 
-/// Returns the records that change `before` to `after`. Unchanged settings of nodes are written too, because it makes
-/// nodes reread files.
+/// Returns the records that change `before` to `after`. A node setting that the request names is written even if
+/// unchanged, because that makes nodes reload the files it refers to.
 pub(crate) fn changed_settings(
     resource: &ConfigResource,
     before: &SortedMap<String, String>,

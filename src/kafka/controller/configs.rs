@@ -1,9 +1,9 @@
-//! Settings of topics, nodes and groups (`ConfigurationControlManager`): AlterConfigs, IncrementalAlterConfigs, and the
-//! settings that the controller itself uses.
+//! Dynamic configuration of topics, nodes and groups (`ConfigurationControlManager`): AlterConfigs,
+//! IncrementalAlterConfigs, and the settings that the controller itself reads.
 //!
-//! The broker that receives a request checks whether a node's setting is dynamic (`ConfigAdminManager`). Left out:
-//! resources other than these. A change of `min.insync.replicas` affects eligible replicas (KIP-966) only
-//! with the partition's next change, not at once.
+//! The broker that receives a request checks that a node's setting is dynamic (`ConfigAdminManager`). Other resource
+//! types are not implemented. A change of `min.insync.replicas` affects the eligible leader replicas (KIP-966) at the
+//! partition's next change, not immediately.
 
 use kafka_protocol::messages::{
     alter_configs_request::AlterConfigsResource,
@@ -21,15 +21,15 @@ use super::{
 };
 use crate::prelude::*;
 
-/// The resource in a request: the number of its `ConfigResource.Type`, and its name.
+/// The resource named in a request: its `ConfigResource.Type` id and its name.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 struct ConfigResourceName {
     kind: i8,
     name: StrBytes,
 }
 
-/// Refuses a topic for the records that a share group gives up (KIP-1191). An operator would rely on it, and it would stay
-/// empty.
+/// Rejects a dead-letter topic for a share group (KIP-1191). The feature is not implemented, and accepting the setting
+/// would leave an operator relying on a topic that stays empty.
 fn check_dead_letters(
     before: &SortedMap<String, String>,
     after: &SortedMap<String, String>,
@@ -42,7 +42,7 @@ fn check_dead_letters(
     refuse(ResponseError::InvalidConfig, message)
 }
 
-/// Checks that a topic may have these settings on top of its broker's. Segments may be small only in trials.
+/// Validates a topic's overrides on top of the broker's defaults. Only simulated trials allow very small segments.
 pub(crate) fn check_topic_settings(
     given: &[(String, Option<String>)],
     config: &ControllerConfig,
@@ -78,7 +78,7 @@ pub(crate) fn check_topic_settings(
 }
 
 impl Controller {
-    /// Answers AlterConfigs, which replaces all settings of a resource.
+    /// Handles AlterConfigs, which replaces all settings of a resource.
     pub fn handle_alter_configs(
         &mut self,
         now: Instant,
@@ -103,7 +103,7 @@ impl Controller {
         self.decide(now, request.token, Decision { records, response }, effects);
     }
 
-    /// Answers IncrementalAlterConfigs, which changes single settings.
+    /// Handles IncrementalAlterConfigs, which changes individual settings.
     pub fn handle_incremental_alter_configs(
         &mut self,
         now: Instant,
@@ -212,8 +212,8 @@ impl Controller {
         refuse(ResponseError::InvalidRequest, problem)
     }
 
-    /// Refuses a `min.insync.replicas` of a single broker, and the end of that of all brokers, while replicas outside
-    /// the ISR may be eligible (KIP-966).
+    /// While eligible leader replicas are enabled (KIP-966), rejects changing `min.insync.replicas` for a single
+    /// broker, and removing its cluster-wide value.
     fn check_min_isr(
         &self,
         node: &str,
@@ -251,14 +251,15 @@ impl Controller {
         }
     }
 
-    /// True if the node exists. Departure from Kafka: this controller does not know the ids of the others.
+    /// True if the node is this controller or a registered broker. Departure from Kafka: the ids of the other
+    /// controllers are not known here.
     fn is_node(&self, name: &str) -> bool {
         let id = name.parse().map(BrokerId);
         id.is_ok_and(|id| id == self.config.node || self.image.broker(id).is_some())
     }
 
-    /// Returns a topic's setting: its own, else the dynamic setting of this controller, else that of all nodes. `None`
-    /// if only the properties file has it.
+    /// Resolves a setting for a topic: its own override, then this controller's dynamic setting, then the cluster-wide
+    /// one. `None` if only the static configuration applies.
     fn dynamic_setting<'a>(&'a self, topic: &'a TopicImage, name: &str) -> Option<&'a String> {
         topic
             .config
@@ -298,7 +299,7 @@ fn code_and_message(result: Result<(), Refusal>) -> (i16, Option<StrBytes>) {
     }
 }
 
-/// Refuses a setting that appears twice.
+/// Rejects a request that names a setting twice.
 fn check_repeated<'a>(names: impl Iterator<Item = &'a StrBytes> + Clone) -> Result<(), Refusal> {
     let different: SortedSet<_> = names.clone().collect();
     if different.len() == names.count() {

@@ -16,13 +16,13 @@ use crate::prelude::*;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct RequestToken(pub u64);
 
-/// One request. Exactly one [`Effect::Reply`] with its token follows, at once or later.
+/// One request. Exactly one [`Effect::Reply`] with its token follows, from this call or a later one.
 #[derive(Clone, Debug)]
 #[allow(missing_docs)]
 pub struct Request<R> {
     pub token: RequestToken,
     pub body: R,
-    /// Limits what the client may do to partitions.
+    /// The client's quota for creating and deleting partitions.
     pub quota: PartitionQuota,
 }
 
@@ -33,7 +33,7 @@ impl<R> Request<R> {
     }
 }
 
-/// The seed of a decision's random choices (places of replicas, ids of topics). The shell draws one for each decision.
+/// The seed for a request's random choices (replica placement, topic and ACL ids). The shell generates one per request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Choices(pub u64);
 
@@ -43,21 +43,22 @@ impl Choices {
     }
 }
 
-/// An error with a message for users.
+/// An error code with its message for the client.
 pub type Refusal = (ResponseError, String);
 
 pub(crate) fn refuse<T>(code: ResponseError, message: impl Into<String>) -> Result<T, Refusal> {
     Err((code, message.into()))
 }
 
-/// Decides whether a client may create or delete that many partitions now (`controller_mutation_rate`).
+/// Decides whether a client may create or delete a given number of partitions now (`controller_mutation_rate`,
+/// KIP-599).
 #[derive(Clone, Default)]
 pub struct PartitionQuota(Option<Arc<Decide>>);
 
 type Decide = dyn Fn(usize) -> Result<(), Refusal> + Send + Sync;
 
 impl PartitionQuota {
-    /// `decide` gets a number of partitions to create or delete, and may refuse them.
+    /// `decide` receives the number of partitions to create or delete, and may reject them.
     pub fn new(decide: impl Fn(usize) -> Result<(), Refusal> + Send + Sync + 'static) -> Self {
         PartitionQuota(Some(Arc::new(decide)))
     }
@@ -92,10 +93,10 @@ pub enum Effect {
     },
 }
 
-/// Defines the answer type, and its conversions from and to each kind of answer.
+/// Defines [`ControllerResponse`], and its conversions to and from each response message.
 macro_rules! answers {
     ($($kind:ident($answer:ty),)+) => {
-        /// Answers as Kafka's messages.
+        /// The response to a request, as one of Kafka's messages.
         #[derive(Clone, PartialEq, Debug)]
         #[allow(missing_docs)]
         pub enum ControllerResponse {
@@ -144,7 +145,7 @@ answers! {
 }
 
 impl ControllerResponse {
-    /// Returns the same answer with NOT_CONTROLLER, in each part if the answer has no top-level error.
+    /// Turns the response into a NOT_CONTROLLER error: top-level if the API has such a field, otherwise for each entry.
     pub fn not_controller(self) -> Self {
         use ControllerResponse as R;
         let code = ResponseError::NotController.code();

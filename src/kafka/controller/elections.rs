@@ -16,7 +16,7 @@ pub(super) enum ElectionType {
 }
 
 impl Controller {
-    /// Answers ElectLeaders, for preferred replicas or for an unclean election.
+    /// Handles ElectLeaders, for a preferred or an unclean election (KIP-460).
     pub fn handle_elect_leaders(
         &mut self,
         now: Instant,
@@ -66,7 +66,7 @@ impl Controller {
                         records.push(record);
                         elected.push(result.with_error_message(None));
                     }
-                    // An answer about all partitions leaves out those that need no election.
+                    // A request for all partitions omits those that need no election from its response.
                     Err((ResponseError::ElectionNotNeeded, _))
                         if request.topic_partitions.is_none() => {}
                     Err((code, message)) => elected.push(

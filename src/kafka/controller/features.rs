@@ -15,7 +15,7 @@ const DOWNGRADES: [i8; 2] = [2, 3];
 const KRAFT_VERSION: &str = "kraft.version";
 
 impl Controller {
-    /// Changes all features in the request, or none.
+    /// Handles UpdateFeatures atomically: all updates are applied, or none.
     pub fn handle_feature_updates(
         &mut self,
         now: Instant,
@@ -75,7 +75,7 @@ impl Controller {
         refuse(ResponseError::InvalidUpdateVersion, message)
     }
 
-    /// Returns why a broker cannot have the feature at this level.
+    /// Returns an error message if some broker does not support the feature at this level.
     fn unsupported(&self, name: &str, level: i16) -> Option<String> {
         self.image.brokers().find_map(|broker| {
             let who = if broker.id == self.config.node { "Local controller" } else { "Broker" };

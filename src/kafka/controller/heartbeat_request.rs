@@ -1,4 +1,4 @@
-//! Heartbeats of brokers: they keep the session, and ask for unfencing or a controlled shutdown
+//! Broker heartbeats, which renew the session and request unfencing or a controlled shutdown
 //! (`ReplicationControlManager.processBrokerHeartbeat`).
 
 use retrial_metadata::RegistrationChange;
@@ -10,7 +10,7 @@ use super::{
 use crate::prelude::*;
 
 impl Controller {
-    /// Answers BrokerHeartbeat. It may fence the broker, unfence it, or let it shut down.
+    /// Handles BrokerHeartbeat. It may fence the broker, unfence it, or let it shut down.
     pub fn handle_heartbeat(
         &mut self,
         now: Instant,

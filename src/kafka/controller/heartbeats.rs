@@ -1,11 +1,11 @@
-//! Sessions of brokers: the time of the last heartbeat, and the metadata offset that the broker has read
-//! (`BrokerHeartbeatManager`). They are lost with the controller's leadership.
+//! Broker sessions: the time of the last heartbeat, and the metadata offset that the broker has read
+//! (`BrokerHeartbeatManager`). This is soft state, which is lost on controller failover.
 
 use std::time::Duration;
 
 use crate::prelude::*;
 
-/// A session has ended once its last heartbeat is this much older than the timeout.
+/// A session is still valid exactly at its timeout, and expires this much later.
 const PAST: Duration = Duration::from_nanos(1);
 
 #[derive(Debug)]
@@ -121,7 +121,8 @@ impl Heartbeats {
             .all(|session| session.metadata_offset.is_some_and(|read| read >= offset))
     }
 
-    /// Returns the brokers that can get replicas, and whether each is fenced. Brokers that shut down are left out.
+    /// Returns the brokers that can be assigned replicas, and whether each is fenced. Excludes brokers that are
+    /// shutting down.
     pub(crate) fn usable(&self) -> impl Iterator<Item = (BrokerId, bool)> {
         let goes_on = self.sessions.iter().filter(|(_, s)| s.shutdown_offset.is_none());
         goes_on.map(|(id, session)| (*id, session.fenced))
@@ -132,7 +133,7 @@ impl Heartbeats {
         unfenced.map(|(id, s)| (*id, s.last_contact)).min_by_key(|(_, contact)| *contact)
     }
 
-    /// Returns when the next session can end.
+    /// Returns the earliest time at which a session can expire.
     pub(crate) fn next_end(&self) -> Instant {
         match self.oldest() {
             Some((_, contact)) => contact + self.timeout + PAST,
@@ -140,7 +141,7 @@ impl Heartbeats {
         }
     }
 
-    /// Returns a broker whose session has ended.
+    /// Returns a broker whose session has expired.
     pub(crate) fn stale(&self, now: Instant) -> Option<BrokerId> {
         self.oldest().map(|(id, _)| id).filter(|id| !self.has_valid_session(now, *id))
     }

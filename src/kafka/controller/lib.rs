@@ -1,28 +1,32 @@
-//! The active controller of the quorum, sans-io: brokers, placement of replicas, elections.
+//! The active KRaft controller as a sans-io state machine: broker registration, replica placement and leader elections.
 //!
-//! A [`Controller`] exists while its node leads the quorum. Its metadata includes all records so far, even uncommitted
-//! ones, and it decides from that. Each request becomes records ([`Effect::Append`]) and an answer, which is sent once
-//! the records are committed ([`Controller::handle_committed`]).
+//! A [`Controller`] exists while its node leads the quorum. It acts on a metadata image that includes all records
+//! written so far, even uncommitted ones. Each request produces records ([`Effect::Append`]) and a response, which is
+//! held back until the records are committed ([`Controller::handle_committed`]).
 //!
-//! When the node loses leadership, the shell drops the controller ([`Controller::resign`]). A new leader creates one
-//! from the committed image ([`Controller::activate`]). Other state, such as sessions, starts empty, as in Kafka.
+//! When the node loses leadership, the shell (the broker code that does the I/O) drops the controller
+//! ([`Controller::resign`]). The new leader creates one from the committed image ([`Controller::activate`]). As in
+//! Kafka, soft state such as broker sessions starts afresh.
 //!
-//! It follows Kafka's `org.apache.kafka.controller`, class by class:
+//! The modules follow the classes of `org.apache.kafka.controller`. Read the first four rows first.
 //!
-//! - `ClusterControlManager`: `registration`
-//! - `BrokerHeartbeatManager`: `heartbeats`, `heartbeat_request`
-//! - `PartitionChangeBuilder`: `partition_change`
-//! - `ReplicationControlManager`: `topics`, `partitions`, `alter_partition`, `elections`, `isr_updates`, `directories`,
-//!   `reassignments`
-//! - `ConfigurationControlManager`: `configs`; `ProducerIdControlManager`: `producer_ids`
-//! - `FeatureControlManager`: `features`
-//! - `AclControlManager`: `acls`; `ScramControlManager`: `scram`; `ClientQuotaControlManager`: `quotas`
-//! - `StripedReplicaPlacer`: `placement`; the periodic tasks of `QuorumController`: `periodic`
+//! | module | Kafka class |
+//! |---|---|
+//! | `state`, `effect`, `periodic` | `QuorumController`: appends, commits and periodic tasks |
+//! | `registration` | `ClusterControlManager` |
+//! | `heartbeats`, `heartbeat_request` | `BrokerHeartbeatManager` |
+//! | `partition_change` | `PartitionChangeBuilder` |
+//! | `topics`, `names`, `partitions`, `reassignments` | `ReplicationControlManager`: admin requests |
+//! | `alter_partition`, `elections`, `isr_updates`, `directories` | `ReplicationControlManager`: leaders and ISRs |
+//! | `placement` | `StripedReplicaPlacer` |
+//! | `configs`, `config_change` | `ConfigurationControlManager` |
+//! | `features` | `FeatureControlManager` |
+//! | `producer_ids` | `ProducerIdControlManager` |
+//! | `acls`, `scram`, `quotas` | `AclControlManager`, `ScramControlManager`, `ClientQuotaControlManager` |
 //!
-//! Left out: delegation tokens, and operators' own policies.
+//! `config` holds the controller's own settings and its switches for historical bugs.
 //!
-//! Read in this order: `state` (metadata, appends, commits), `registration`, `heartbeats`, `partition_change` (leader
-//! and ISR after a change), then any other.
+//! Not implemented: delegation tokens, and pluggable policies such as `CreateTopicPolicy`.
 
 mod acls;
 mod alter_partition;

@@ -26,7 +26,7 @@ pub fn check_topic_name(name: &str) -> Result<(), Refusal> {
     refuse(ResponseError::InvalidTopicException, format!("Topic name is invalid: {problem}"))
 }
 
-/// Refuses a name that differs from another only in `.` and `_`, because metrics do not distinguish them.
+/// Rejects a name that differs from another only in `.` and `_`, because metrics do not distinguish them.
 pub(super) fn check_collision(name: &str, image: &Image) -> Result<(), Refusal> {
     if !name.contains(['.', '_']) {
         return Ok(());

@@ -17,7 +17,7 @@ pub(super) enum Election {
     Unclean,
 }
 
-/// A change being built: the wanted state, from which `build` computes the record.
+/// Collects the target state of a partition, from which `build` computes the change record.
 pub(super) struct ChangeBuilder<'a> {
     partition: &'a PartitionImage,
     cluster: ClusterView<'a>,
@@ -85,7 +85,7 @@ impl<'a> ChangeBuilder<'a> {
         let loses_replicas =
             self.partition.replicas.iter().any(|replica| !self.replicas.contains(replica));
         if loses_replicas && change.leader.is_none() {
-            // The leader epoch must rise, so that a removed replica is fenced.
+            // Bump the leader epoch to fence the removed replicas.
             change.leader = Some(self.partition.leader);
         }
         self.keep_eligible(&mut change);
@@ -121,10 +121,11 @@ impl<'a> ChangeBuilder<'a> {
         }
     }
 
-    /// Finds the eligible replicas. A replica that leaves an ISR below `min.insync.replicas` has all committed records,
-    /// because the high watermark does not move from then on.
+    /// Computes the eligible leader replicas (KIP-966). A replica that leaves an ISR below `min.insync.replicas` has
+    /// all committed records, because the high watermark does not move from then on.
     ///
-    /// Departure from Kafka: a reassignment's removed replicas are not eligible. Kafka lists, but never elects them.
+    /// Departure from Kafka: a reassignment's removed replicas are not eligible. Kafka lists them, but never elects
+    /// them.
     fn find_eligible(&mut self) {
         if !self.has_elr() {
             return;
@@ -236,7 +237,7 @@ impl<'a> ChangeBuilder<'a> {
             _ => (self.cluster.default_directory)(*id),
         });
         let directories: Vec<_> = directories.collect();
-        // A partition without directories stays so until one is assigned or its replicas change.
+        // A partition without directory assignments gets none until one is reported or its replicas change.
         let is_silent = partition.directories.is_empty()
             && self.directory.is_none()
             && self.replicas == partition.replicas;

@@ -1,4 +1,4 @@
-//! New partitions: of a new topic, or from CreatePartitions.
+//! Creation of partitions, for a new topic or by CreatePartitions.
 
 use kafka_protocol::messages::{
     create_partitions_request::CreatePartitionsTopic,
@@ -17,7 +17,7 @@ use super::{
 use crate::prelude::*;
 
 impl Controller {
-    /// Answers CreatePartitions, which adds partitions to topics.
+    /// Handles CreatePartitions, which adds partitions to topics.
     pub fn handle_create_partitions(
         &mut self,
         now: Instant,

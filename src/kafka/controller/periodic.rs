@@ -1,12 +1,12 @@
-//! Periodic tasks of the controller: ends of sessions, preferred and unclean elections, NoOp records.
+//! Periodic tasks of the controller: session expiry, preferred and unclean elections, NoOp records.
 
 use super::{Controller, Effect, elections::ElectionType, partition_change::Election};
 use crate::prelude::*;
 
-/// Most elections in one run (`QuorumController.MAX_ELECTIONS_PER_IMBALANCE`).
+/// Maximum number of elections in one run (`QuorumController.MAX_ELECTIONS_PER_IMBALANCE`).
 const MAX_ELECTIONS: usize = 1000;
 
-/// The time of each task; `None` if there is nothing to do.
+/// When each task is next due; `None` if it has nothing to do.
 #[derive(Debug)]
 pub(super) struct Periodic {
     balance: Option<Instant>,
@@ -33,7 +33,7 @@ impl Controller {
             .min(self.heartbeats.next_end())
     }
 
-    /// Performs everything that is due; safe at any time.
+    /// Runs any tasks that are due. Safe to call at any time.
     pub fn handle_deadline(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         // Brokers are fenced one after the other, because each fencing must see the changes of the one before.
         while let Some(id) = self.heartbeats.stale(now) {

@@ -1,8 +1,9 @@
 //! Placement of new partitions' replicas on brokers (`StripedReplicaPlacer`).
 //!
-//! Racks take turns, and so do the brokers in each rack; each partition begins one further. A fenced broker gets a
-//! replica only when its rack has no other left, and never the first one. The start is random, and is drawn again once
-//! every unfenced broker has been leader.
+//! Replicas are assigned round-robin over the racks, and over the brokers within each rack, and each partition starts
+//! one position later than the previous one. A fenced broker is used only when its rack has no other broker left, and
+//! never as the first replica. The starting positions are random, and the order is reshuffled each time every unfenced
+//! broker has been chosen as leader.
 
 use rand::{Rng, RngExt, seq::SliceRandom};
 
@@ -17,15 +18,15 @@ pub(super) struct Usable {
     pub fenced: bool,
 }
 
-/// Brokers of one rack, which take turns.
+/// The brokers of one rack, in round-robin order.
 #[derive(Default)]
 struct Turns {
     brokers: Vec<BrokerId>,
-    /// Number of brokers that this partition has taken.
+    /// Number of brokers already used for the current partition.
     index: usize,
-    /// The partition's first broker.
+    /// Index of the current partition's first broker.
     offset: usize,
-    /// The last partition that took a broker.
+    /// The last partition that used a broker from this list.
     round: usize,
 }
 

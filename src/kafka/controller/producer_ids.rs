@@ -12,7 +12,7 @@ use crate::prelude::*;
 pub const PRODUCER_ID_BLOCK: i64 = 1000;
 
 impl Controller {
-    /// Answers AllocateProducerIds with the next block of ids.
+    /// Handles AllocateProducerIds, returning the next block of ids.
     pub fn handle_allocate_producer_ids(
         &mut self,
         now: Instant,

@@ -1,4 +1,4 @@
-//! Quotas of clients (`ClientQuotaControlManager`).
+//! Client quotas (`ClientQuotaControlManager`).
 
 // It has addresses, and no sockets.
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ use super::{
 };
 use crate::prelude::*;
 
-/// The name of a quota. If it is a whole number, also its largest value and its type.
+/// A quota's name and, if it must be an integer, its maximum value and the type name for error messages.
 type Quota = (&'static str, Option<(f64, &'static str)>);
 
 /// The quotas of users and client ids.
@@ -32,7 +32,7 @@ const OF_CLIENTS: &[Quota] = &[
 const OF_ADDRESSES: &[Quota] = &[("connection_creation_rate", Some((i32::MAX as f64, "an INT")))];
 
 impl Controller {
-    /// Changes each entity's quotas together, or none of them.
+    /// Handles AlterClientQuotas. The changes to each entity are applied atomically.
     pub fn handle_alter_client_quotas(
         &mut self,
         now: Instant,
@@ -50,7 +50,7 @@ impl Controller {
             let mut changed = asked.ops.iter().map(|op| changes.insert(&op.key, op).is_none());
             let is_repeated = !changed.all(|is_new| is_new) || results.contains_key(&entity);
             let result = if is_repeated {
-                // As in Kafka, what the first entry has changed stays.
+                // As in Kafka, the first entry's changes are still applied.
                 let message = format!("Ignoring duplicate entity {}", shown(&entity));
                 refuse(ResponseError::InvalidRequest, message)
             } else {
@@ -99,7 +99,7 @@ fn invalid(message: String) -> Refusal {
 
 /// Returns the quotas that the entity may have.
 ///
-/// Departure: the names of hosts are not looked up.
+/// Departure from Kafka: host names are not resolved.
 fn quotas_of(entity: &QuotaEntity) -> Result<&'static [Quota], Refusal> {
     if entity.is_empty() {
         return Err(invalid("Invalid empty client quota entity".into()));
@@ -143,7 +143,7 @@ fn check_value(quotas: &[Quota], name: &str, value: f64) -> Result<(), Refusal> 
     }
 }
 
-/// Returns the entity as Kafka's messages show it.
+/// Formats the entity as Kafka's error messages do.
 fn shown(entity: &QuotaEntity) -> String {
     let parts =
         entity.iter().map(|(kind, name)| format!("{kind}={}", name.as_deref().unwrap_or("null")));

@@ -1,7 +1,7 @@
 //! Reassignments: AlterPartitionReassignments, ListPartitionReassignments, and the completion of a reassignment.
 //!
-//! A reassignment first adds the new replicas and keeps the old ones behind them. The ISR change that brings the last
-//! new replica in sync also removes the old ones.
+//! A reassignment first adds the new replicas and keeps the old ones at the end of the list. The ISR change that brings
+//! the last new replica in sync also removes the old ones.
 
 use kafka_protocol::messages::{
     alter_partition_reassignments_request::ReassignablePartition,
@@ -42,7 +42,7 @@ fn without(ids: &[BrokerId], removed: &[BrokerId]) -> Vec<BrokerId> {
 }
 
 impl Controller {
-    /// Answers AlterPartitionReassignments, which begins or cancels moves of replicas.
+    /// Handles AlterPartitionReassignments, which starts or cancels reassignments (KIP-455).
     pub fn handle_alter_reassignments(
         &mut self,
         now: Instant,
@@ -173,7 +173,7 @@ impl Controller {
         change_record(topic, index, change)
     }
 
-    /// Answers ListPartitionReassignments with the moves under way.
+    /// Handles ListPartitionReassignments, returning the reassignments in progress.
     pub fn handle_list_reassignments(
         &mut self,
         now: Instant,

@@ -1,4 +1,4 @@
-//! Registration of brokers (`ClusterControlManager`): each start of a broker is registered and gets an epoch.
+//! Broker registration (`ClusterControlManager`). A broker registers on every start, and gets a new broker epoch.
 
 use kafka_protocol::messages::broker_registration_request::Feature;
 use retrial_metadata::{BrokerEndpoint, BrokerFeature, directory};
@@ -10,7 +10,7 @@ use super::{
 use crate::prelude::*;
 
 impl Controller {
-    /// Answers BrokerRegistration with the broker's epoch.
+    /// Handles BrokerRegistration, returning the broker's epoch.
     pub fn handle_registration(
         &mut self,
         now: Instant,
@@ -153,7 +153,7 @@ impl Controller {
         Ok(())
     }
 
-    /// Answers UnregisterBroker, with which an operator removes a broker.
+    /// Handles UnregisterBroker, with which an operator removes a broker.
     pub fn handle_unregistration(
         &mut self,
         now: Instant,

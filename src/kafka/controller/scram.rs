@@ -14,7 +14,7 @@ use crate::prelude::*;
 const MAX_ITERATIONS: i32 = 16_384;
 
 impl Controller {
-    /// Answers AlterUserScramCredentials.
+    /// Handles AlterUserScramCredentials (KIP-554).
     pub fn handle_alter_scram_credentials(
         &mut self,
         now: Instant,

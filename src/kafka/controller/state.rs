@@ -1,4 +1,4 @@
-//! The controller's state, and the way from a decision to records and an answer.
+//! The controller's state, and how a request's records are appended and its response is released.
 
 use std::collections::VecDeque;
 
@@ -13,12 +13,12 @@ use crate::prelude::*;
 /// A topic's id and the index of a partition.
 pub(super) type PartitionKey = (Uuid, i32);
 
-/// The active controller.
+/// The active controller. Its invariants:
 ///
 /// - `image` includes all records before `next_offset`, even uncommitted ones.
 /// - A partition's leader is in its ISR.
-/// - Answers wait in the order of their records, and no longer than these are uncommitted.
-/// - `leaderless` has the partitions without a leader, `imbalanced` those not led by their preferred replica.
+/// - Responses are queued in the order of their records, and released as soon as these are committed.
+/// - `leaderless` holds the partitions without a leader, and `imbalanced` those not led by their preferred replica.
 /// - Every registered broker has a session in `heartbeats`, fenced as in the image, and an offset in `registered_at`.
 #[derive(Debug)]
 pub struct Controller {
@@ -32,14 +32,14 @@ pub struct Controller {
     pub(super) periodic: Periodic,
     /// The next record's offset.
     next_offset: Offset,
-    /// The end of this controller's records, and the end of the committed log.
+    /// The offset after the last record that this controller wrote.
     written: Offset,
     committed: Offset,
     /// Sorted by `end`.
     waiting: VecDeque<Waiting>,
 }
 
-/// An answer that waits until the records before `end` are committed.
+/// A response that waits until the records before `end` are committed.
 #[derive(Debug)]
 struct Waiting {
     end: Offset,
@@ -47,7 +47,7 @@ struct Waiting {
     response: ControllerResponse,
 }
 
-/// The result of a request.
+/// The records to write for a request, and its response (Kafka's `ControllerResult`).
 pub(super) struct Decision {
     pub records: Vec<MetadataRecord>,
     pub response: ControllerResponse,
@@ -104,8 +104,8 @@ impl Controller {
         self.next_offset
     }
 
-    /// Writes the feature levels and first users from the cluster's formatting, as the first records of an empty log.
-    /// Else does nothing.
+    /// Writes the bootstrap records from storage formatting (feature levels and initial users) if the metadata is still
+    /// empty. Otherwise does nothing.
     pub fn handle_bootstrap(
         &mut self,
         now: Instant,
@@ -117,7 +117,7 @@ impl Controller {
         }
     }
 
-    /// Handles a new high watermark of the quorum, and sends the answers that waited for it.
+    /// Handles a new high watermark of the quorum, and sends the responses that waited for it.
     pub fn handle_committed(&mut self, committed: Offset, effects: &mut Vec<Effect>) {
         self.committed = self.committed.max(committed);
         while self.waiting.front().is_some_and(|waiting| waiting.end <= self.committed) {
@@ -127,16 +127,16 @@ impl Controller {
         self.check_invariants();
     }
 
-    /// Ends the controller after the node lost leadership. Waiting clients get NOT_CONTROLLER, but their records may be
-    /// committed.
+    /// Deactivates the controller after the node lost leadership. Waiting clients get NOT_CONTROLLER, although their
+    /// records may still be committed.
     pub fn resign(self, effects: &mut Vec<Effect>) {
         for Waiting { request, response, .. } in self.waiting {
             effects.push(Effect::Reply { request, response: response.not_controller() });
         }
     }
 
-    /// Performs a decision. Its records are appended and take effect at once; its answer follows once they are
-    /// committed. An answer without records waits for the records before it, because it may depend on them.
+    /// Appends a request's records, which take effect in the image immediately, and sends its response once they are
+    /// committed. A response without records waits for all earlier records, because it may depend on them.
     pub(super) fn decide(
         &mut self,
         now: Instant,
@@ -171,7 +171,8 @@ impl Controller {
         self.check_invariants();
     }
 
-    /// Checks the order of offsets and the state of brokers. The sets of partitions would need the whole image.
+    /// Asserts the invariants on offsets and brokers. The partition sets are not checked, since that would scan the
+    /// whole image.
     fn check_invariants(&self) {
         let next = self.next_offset;
         let written = self.written;
@@ -266,7 +267,7 @@ impl Controller {
     }
 }
 
-/// Puts a partition into a set, or removes it.
+/// Inserts the partition into the set if `is_in`, and removes it otherwise.
 fn note(set: &mut SortedSet<PartitionKey>, key: PartitionKey, is_in: bool) {
     if is_in {
         set.insert(key);

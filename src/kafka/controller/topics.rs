@@ -15,7 +15,7 @@ use super::{
 };
 use crate::prelude::*;
 
-/// Most partitions in one request (`ReplicationControlManager.MAX_PARTITIONS_PER_BATCH`).
+/// Maximum number of partitions in one request (`ReplicationControlManager.MAX_PARTITIONS_PER_BATCH`).
 pub(crate) const MAX_PARTITIONS: i32 = 10_000;
 
 /// Returns a topic's records in Kafka's order: settings before partitions.
@@ -39,7 +39,7 @@ pub(crate) fn topic_records(
     [topic].into_iter().chain(settings).chain(partitions).collect()
 }
 
-/// Draws a topic's id. Reserved ids are excluded, and so are ids whose text begins with a dash.
+/// Generates a random id. As in Kafka's `Uuid.randomUuid`, it is not reserved, and its text does not begin with a dash.
 pub(super) fn draw_id(random: &mut impl Rng) -> Uuid {
     // Value of the six bits that base64url writes as `-`.
     const DASH: u8 = 62;
@@ -54,7 +54,7 @@ pub(super) fn draw_id(random: &mut impl Rng) -> Uuid {
 }
 
 impl Controller {
-    /// Handles CreateTopics. The answer lacks the topics' settings, which the shell adds.
+    /// Handles CreateTopics. The shell adds the topics' configurations to the response.
     pub fn handle_create_topics(
         &mut self,
         now: Instant,
@@ -79,7 +79,7 @@ impl Controller {
             } else if *times == 0 {
                 continue;
             } else if *times > 1 {
-                // A repeated topic is refused as a whole and answered once, as in `ControllerApis`.
+                // All entries for a duplicated topic are rejected with a single result, as in `ControllerApis`.
                 *times = 0;
                 refuse(ResponseError::InvalidRequest, "Duplicate topic name.")
             } else {
@@ -105,7 +105,7 @@ impl Controller {
         self.decide(now, request.token, Decision { records, response }, effects);
     }
 
-    /// Returns the number of partitions of all topics; impossible numbers are refused for each topic.
+    /// Returns the total number of partitions requested. Invalid counts are rejected later, per topic.
     fn asked_for(&self, request: &CreateTopicsRequest) -> i64 {
         let partitions = request.topics.iter().map(|topic| match topic.num_partitions {
             _ if !topic.assignments.is_empty() => topic.assignments.len() as i64,
@@ -121,7 +121,7 @@ impl Controller {
         quota: &PartitionQuota,
         random: &mut ChaCha8Rng,
     ) -> Result<(Vec<MetadataRecord>, CreatableTopicResult), Refusal> {
-        // Its first partition would lie where the metadata log does.
+        // Its first partition would use the same directory as the metadata log.
         if topic.name.as_str() == METADATA_TOPIC {
             let message = format!("Creation of internal topic {METADATA_TOPIC} is prohibited.");
             return refuse(ResponseError::InvalidRequest, message);
@@ -223,7 +223,7 @@ impl Controller {
         Ok(assigned.into_values().collect())
     }
 
-    /// Answers DeleteTopics, by names or by ids.
+    /// Handles DeleteTopics, by name or by id.
     pub fn handle_delete_topics(
         &mut self,
         now: Instant,
@@ -247,7 +247,7 @@ impl Controller {
                 (Named::Id(_), _) if *times > 1 => {
                     refuse(ResponseError::InvalidRequest, "Duplicate topic id.")
                 }
-                // The answer to its name also has its id.
+                // The result for the topic's name covers its id too.
                 (Named::Id(_), Ok(id)) if by_name.contains(&id) => continue,
                 (Named::Name(name), Ok(id)) if asked.contains_key(&Named::Id(id)) => {
                     let reason = "The provided topic name maps to an ID that was already supplied.";
@@ -317,12 +317,12 @@ impl Controller {
     }
 }
 
-/// The identification of a topic in a request.
+/// How a request identifies a topic.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Named {
     Name(WireTopicName),
     Id(Uuid),
-    /// Name and id, or neither.
+    /// Invalid: both name and id, or neither.
     Wrongly(Option<WireTopicName>, Uuid),
 }
 

@@ -1,4 +1,4 @@
-//! A voter that stands for election: it has raised the epoch and voted for itself (`CandidateState`).
+//! The candidate role: a voter that has bumped the epoch and voted for itself (`CandidateState`).
 
 use super::{
     Ballot, Effect, Now, Quorum, QuorumLog,
@@ -10,10 +10,10 @@ use crate::prelude::*;
 #[derive(Debug)]
 pub(super) struct Candidate {
     pub tally: Tally,
-    /// Elections in a row, this one included.
+    /// Number of consecutive elections, including this one.
     pub retries: u32,
     pub election_deadline: Instant,
-    /// Set once the election is lost: the time of the next one.
+    /// Once the election is lost, the time at which the next one starts.
     pub backing_off: Option<Instant>,
 }
 
@@ -41,7 +41,7 @@ impl Quorum {
             return Polled::Changed;
         }
         if candidate.tally.is_lost() && candidate.backing_off.is_none() {
-            // After a split vote the election timeout would be too long a wait.
+            // After a split vote, back off briefly instead of waiting for the full election timeout.
             let until = now.instant + self.election_backoff(now, candidate.retries);
             if let Role::Candidate(candidate) = &mut self.role {
                 candidate.backing_off = Some(until);

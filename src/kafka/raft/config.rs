@@ -1,4 +1,4 @@
-//! The configuration of a quorum replica, and behaviours of earlier Kafka releases.
+//! The configuration of a quorum replica, and switches for historical bugs.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,11 +13,11 @@ const FETCH_MAX_BYTES: i32 = 8 * 1024 * 1024;
 #[allow(missing_docs)]
 pub struct QuorumConfig {
     pub local: ReplicaKey,
-    /// Requests of another cluster are refused.
+    /// Requests with a different cluster id are rejected.
     pub cluster_id: String,
     /// `controller.quorum.voters`, with their directories where they are known.
     pub voters: SortedMap<BrokerId, Uuid>,
-    /// `controller.quorum.election.timeout.ms`: the minimum; the actual timeout is up to twice as long, by chance.
+    /// `controller.quorum.election.timeout.ms`. Each actual timeout is randomised between this and twice this.
     pub election_timeout: Duration,
     /// `controller.quorum.election.backoff.max.ms`
     pub election_backoff_max: Duration,
@@ -52,14 +52,14 @@ impl QuorumConfig {
         }
     }
 
-    /// True if a voter has this id, and admits this directory.
+    /// True if the replica matches a configured voter, by id and (if configured) directory id.
     pub fn is_voter(&self, replica: ReplicaKey) -> bool {
         self.voters
             .get(&replica.id)
             .is_some_and(|&directory| ReplicaKey::new(replica.id, directory).admits(replica))
     }
 
-    /// Returns how many voters elect a leader or commit a record.
+    /// Returns the number of voters needed to elect a leader or commit a record.
     pub fn majority(&self) -> usize {
         self.voters.len() / 2 + 1
     }
@@ -73,7 +73,7 @@ impl QuorumConfig {
     }
 }
 
-/// Behaviours of earlier Kafka releases; the defaults are today's.
+/// Switches for historical bugs. The defaults match current Kafka.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
 #[allow(missing_docs)]
@@ -107,7 +107,7 @@ pub enum CommitRule {
     AnyEpoch,
 }
 
-/// Whether a replica asks if it would win before it raises the epoch (KIP-996).
+/// Whether a replica holds a pre-vote before it bumps the epoch (KIP-996).
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PreVote {

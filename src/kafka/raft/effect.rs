@@ -3,26 +3,28 @@
 use super::{ElectionState, FetchResponse, OffsetAndEpoch, Request, Response, Standing};
 use crate::prelude::*;
 
-/// A received request, to be answered once.
+/// Identifies a received request, which must get exactly one response.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct RequestToken(pub u64);
 
-/// A request of this replica; its answer returns the same number.
+/// Correlation id that matches a response to a request sent by this replica.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Correlation(pub u64);
 
-/// A requested sync of the log.
+/// Identifies a requested sync of the log.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct SyncToken(pub u64);
 
-/// Performed in order. Effects after [`Effect::Persist`] must not happen before it is durable.
+/// An action for the shell. Effects are performed in order, and those after an [`Effect::Persist`] must wait until it
+/// is durable.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub enum Effect {
     /// Replace `quorum-state` ([`ElectionState::to_json`]): write a temporary file, sync and rename it, and sync the
     /// directory. If that fails the node stops.
     Persist(ElectionState),
-    /// Send a request to the voter `to`. Its answer goes to `handle_response`, its failure to `handle_request_failed`.
+    /// Send a request to the voter `to`. Pass the response to `handle_response`, or a failure to
+    /// `handle_request_failed`.
     Send {
         to: BrokerId,
         correlation: Correlation,
@@ -32,15 +34,15 @@ pub enum Effect {
         request: RequestToken,
         response: Response,
     },
-    /// Answer a Fetch with the records from `from` on, committed or not: whole batches, at least one if there is one,
-    /// and about `max_bytes`. They replace the response's records.
+    /// Respond to a Fetch with the records from `from` on, committed or not, in place of those in `response`. Send
+    /// about `max_bytes` of complete batches, and at least one batch if any exists.
     AnswerWithRecords {
         request: RequestToken,
         from: Offset,
         max_bytes: i32,
         response: FetchResponse,
     },
-    /// Answer a FetchSnapshot with the snapshot's bytes from `position` on.
+    /// Respond to a FetchSnapshot with the snapshot's bytes from `position` on.
     AnswerWithSnapshot {
         request: RequestToken,
         standing: Standing,
@@ -67,7 +69,7 @@ pub enum Effect {
     },
     /// Start to sync the log, and call `handle_log_synced` when it is durable. If it fails the node stops.
     SyncLog(SyncToken),
-    /// Write this part of a snapshot that is being fetched; position 0 starts it again.
+    /// Write this chunk of a snapshot that is being fetched. Position 0 restarts the file.
     WriteSnapshot {
         snapshot: OffsetAndEpoch,
         position: u64,
@@ -78,7 +80,7 @@ pub enum Effect {
     InstallSnapshot {
         snapshot: OffsetAndEpoch,
     },
-    /// All records before it are committed and may be read. Never falls within a process.
+    /// All records before this offset are committed and readable. It never decreases while the process runs.
     HighWatermarkMoved(Offset),
     /// The known leader of the quorum changed.
     LeaderChanged {
@@ -94,11 +96,11 @@ pub enum Effect {
     LostLeadership {
         epoch: LeaderEpoch,
     },
-    /// Stop the node, because of an impossible event. Kafka throws, and its fault handler ends the process.
+    /// Stop the node after a fatal inconsistency. Kafka throws, and its fault handler terminates the process.
     Halt(Fault),
 }
 
-/// An answer of the leader that contradicts what is committed. The node halts.
+/// A response from the leader that contradicts committed state. The node halts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Fault {
     #[error("leader asks to truncate to {to}, below the high watermark {high_watermark}")]

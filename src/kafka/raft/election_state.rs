@@ -1,7 +1,7 @@
 //! The file `quorum-state`: epoch, leader and vote, which a voter must never lose.
 //!
 //! One line of JSON as `FileQuorumStateStore` writes it, in data version 1. Version 0, from before directory ids, can
-//! be read too. Reading and writing are functions on bytes; the shell handles the file.
+//! be read too. This module only converts to and from bytes; the shell does the I/O.
 
 use serde_json::{Map, Value};
 
@@ -14,11 +14,11 @@ pub const QUORUM_STATE_FILE: &str = "quorum-state";
 /// Version 1 has the directory of the replica voted for, and no voters (KIP-853).
 const DATA_VERSION: i64 = 1;
 
-/// A replica's knowledge of the latest election.
+/// What a replica knows about the latest election.
 ///
-/// - The epoch never falls.
-/// - Within an epoch, no other leader replaces the known one, and no other vote the given one. A leader forgets its vote
-///   for itself, and a voter that starts may forget its leader.
+/// - The epoch never decreases.
+/// - Within an epoch, neither the leader nor the vote is ever replaced by a different one. They may be cleared: a
+///   leader drops its vote for itself, and a restarting voter may drop its leader.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[allow(missing_docs)]
 pub struct ElectionState {
@@ -27,7 +27,7 @@ pub struct ElectionState {
     pub voted: Option<ReplicaKey>,
 }
 
-/// The reason why `quorum-state` cannot be read.
+/// Why `quorum-state` cannot be parsed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum ElectionStateError {
@@ -46,7 +46,7 @@ pub enum ElectionStateError {
 }
 
 impl ElectionState {
-    /// Checks that `next` may follow.
+    /// Asserts that the transition to `next` is legal.
     pub(super) fn check_next(self, next: Self) {
         let is_other_leader =
             next.leader.is_some() && self.leader.is_some() && self.leader != next.leader;
@@ -59,7 +59,7 @@ impl ElectionState {
     /// Returns the content of `quorum-state`, as Kafka writes it.
     pub fn to_json(self) -> Vec<u8> {
         let directory = self.voted.map_or(Uuid::nil(), |voted| voted.directory);
-        // The fields have Kafka's order, though a JSON object has none.
+        // Fields are written in the same order as Kafka writes them.
         format!(
             "{{\"leaderId\":{},\"leaderEpoch\":{},\"votedId\":{},\"votedDirectoryId\":\"{}\",\"data_version\":{}}}",
             self.leader.map_or(-1, |leader| leader.0),
@@ -129,7 +129,7 @@ fn directory(object: &Map<String, Value>) -> Result<Uuid, ElectionStateError> {
 
 const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-/// Encodes an id as Kafka's `Uuid.toString`: base64 for URLs, without padding.
+/// Encodes an id as Kafka's `Uuid.toString`: URL-safe base64, without padding.
 fn base64(id: Uuid) -> String {
     // 128 bits are 22 digits, the last of which holds two bits.
     let digits = (0..22).map(|index| {

@@ -1,4 +1,5 @@
-//! BeginQuorumEpoch and EndQuorumEpoch, by which a leader announces itself or resigns; and the checks of all requests.
+//! BeginQuorumEpoch and EndQuorumEpoch, with which a leader announces itself or resigns, and the validation shared by
+//! all requests.
 
 use super::{
     BeginQuorumEpochRequest, Effect, EndQuorumEpochRequest, Now, Quorum, ReplicaKey, RequestToken,
@@ -43,7 +44,8 @@ impl Quorum {
         effects.push(Effect::Answer { request: token, response });
     }
 
-    /// Stands for election after the followed leader resigned: the first successor at once, each further one later.
+    /// Handles the leader's resignation by shortening the fetch timeout. The first preferred successor starts an
+    /// election immediately, and the others after increasing delays.
     fn end(
         &mut self,
         now: Now,
@@ -68,7 +70,7 @@ impl Quorum {
         let max = self.config.election_backoff_max;
         let local = self.config.local;
         let position = candidates.iter().position(|candidate| candidate.admits(local));
-        // A restarted leader sends an empty list; then all candidates are first.
+        // A restarted leader sends an empty list, so that no voter waits.
         match position.unwrap_or(candidates.len()) {
             0 => Duration::ZERO,
             position if position >= candidates.len() => max,
@@ -79,8 +81,8 @@ impl Quorum {
         }
     }
 
-    /// Learns epoch and leader from a request. Two leaders in one epoch mean a bug, or a sender that is not a voter.
-    /// Kafka throws then, and the sender gets UNKNOWN_SERVER_ERROR; the same here.
+    /// Updates epoch and leader from a request. Two leaders in one epoch mean a bug, or a sender that is not a voter.
+    /// As in Kafka, the sender then gets UNKNOWN_SERVER_ERROR.
     fn learn_from_request(
         &mut self,
         now: Now,
@@ -104,7 +106,7 @@ impl Quorum {
         Standing { error, epoch: self.election.epoch, leader: self.election.leader }
     }
 
-    /// Refuses requests with another cluster id.
+    /// Rejects requests with a different cluster id.
     pub(super) fn check_cluster(&self, cluster_id: Option<&str>) -> Result<(), Refusal> {
         match cluster_id {
             Some(id) if id != self.config.cluster_id => {
@@ -114,8 +116,8 @@ impl Quorum {
         }
     }
 
-    /// Checks a request from a voter, as `validateVoterOnlyRequest` does. Also refuses the last epoch, after which no
-    /// election is possible.
+    /// Checks a request from a voter, as `validateVoterOnlyRequest` does. Also rejects the maximum epoch, after which
+    /// no election is possible.
     pub(super) fn check_voter_request(
         &self,
         remote: BrokerId,

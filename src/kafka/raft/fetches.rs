@@ -1,5 +1,5 @@
-//! Fetch, both sides. The leader sends records from the replica's position. The replica appends, truncates, or turns to
-//! a snapshot.
+//! Both sides of Fetch. The leader sends records from the replica's position, and the replica appends them, truncates,
+//! or switches to fetching a snapshot.
 
 use super::{
     Effect, Fault, FetchOutcome, FetchRequest, FetchResponse, Now, OffsetAndEpoch, Quorum,
@@ -44,7 +44,7 @@ impl Quorum {
         }
         let position = log::validate(log, request.offset, request.last_fetched_epoch);
         if position == Position::Valid {
-            // Fetches that waited for this replica's progress are answered before its own.
+            // If this advances the high watermark, parked Fetches are completed before this one.
             self.note_fetch(now, log, request.replica, request.offset, effects);
         }
         if !self.has_news(log, &request, position) && request.max_wait > Duration::ZERO {
@@ -57,7 +57,7 @@ impl Quorum {
         self.serve(log, token, &request, position, effects);
     }
 
-    /// Checks a request that only the leader answers, as `validateLeaderOnlyRequest` does.
+    /// Validates a request that only the leader serves, as `validateLeaderOnlyRequest` does.
     pub(super) fn check_leader_request(&self, epoch: LeaderEpoch) -> Result<(), ResponseError> {
         if epoch < self.election.epoch {
             Err(ResponseError::FencedLeaderEpoch)
@@ -66,7 +66,7 @@ impl Quorum {
         } else if matches!(self.role, Role::Leader(_)) {
             Ok(())
         } else {
-            // Replicas search for the leader with a Fetch, which ends here.
+            // Replicas discover the leader by sending Fetch to any voter, so this is expected.
             Err(ResponseError::NotLeaderOrFollower)
         }
     }
@@ -110,9 +110,11 @@ impl Quorum {
         });
     }
 
-    /// Answers parked Fetches from the log as it is now. Kafka (up to 4.0) repeats the answer from the Fetch's arrival.
+    /// Completes parked Fetches from the current state of the log. Kafka (up to 4.0) sends the response that it
+    /// computed when the Fetch arrived.
     ///
-    /// Only its arrival shows that a voter is alive; in Kafka also the answer to a parked Fetch with new records.
+    /// Only the arrival of a Fetch counts as proof that a voter is alive. Kafka also counts completing a parked Fetch
+    /// with new records.
     pub(super) fn serve_parked(
         &self,
         log: &dyn QuorumLog,
@@ -125,7 +127,7 @@ impl Quorum {
         }
     }
 
-    /// Answers the parked Fetches for which there is something new.
+    /// Completes the parked Fetches that now have something to return.
     pub(super) fn serve_ready(&mut self, log: &dyn QuorumLog, effects: &mut Vec<Effect>) {
         let Role::Leader(leader) = &mut self.role else { return };
         if leader.parked.is_empty() || self.log_in_flux {
@@ -143,7 +145,7 @@ impl Quorum {
         self.serve_parked(log, ready, effects);
     }
 
-    /// Answers all parked Fetches when a leader stops leading.
+    /// Fails all parked Fetches with NOT_LEADER_OR_FOLLOWER when the leader steps down.
     pub(super) fn dismiss(&self, leader: super::leader::Leader, effects: &mut Vec<Effect>) {
         for parked in leader.parked {
             let response = FetchResponse {
@@ -173,7 +175,7 @@ impl Quorum {
         effects.push(Effect::Answer { request: token, response });
     }
 
-    /// Handles the leader's answer without an error to a follower's Fetch.
+    /// Handles a successful Fetch response from the leader.
     pub(super) fn fetched(
         &mut self,
         now: Now,
@@ -212,9 +214,9 @@ impl Quorum {
         }
     }
 
-    /// Begins to fetch a snapshot. A snapshot that is already complete replaces the log at once
-    /// (`createNewSnapshotUnchecked`): a power loss prevented that before. Kafka repeats the request for ever if its
-    /// log has a later epoch than the snapshot.
+    /// Starts fetching a snapshot. If a complete copy exists already, because a power loss interrupted its
+    /// installation, it is installed immediately (`createNewSnapshotUnchecked`). In that situation Kafka retries
+    /// forever if its log has a later epoch than the snapshot.
     fn turn_to_snapshot(
         &mut self,
         log: &dyn QuorumLog,

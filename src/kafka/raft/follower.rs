@@ -19,9 +19,9 @@ pub(super) struct SnapshotFetch {
 #[derive(Debug)]
 pub(super) struct Follower {
     pub leader: BrokerId,
-    /// When a voter stands for election, and an observer looks for another leader.
+    /// When the fetch timeout expires: a voter then starts an election, and an observer looks for another leader.
     pub fetch_deadline: Instant,
-    /// True once this leader has answered. It is alive then, so the replica rejects pre-votes.
+    /// True once this leader has responded. The replica then knows that it is alive, and rejects pre-votes.
     pub has_fetched: bool,
     pub fetching: Option<SnapshotFetch>,
     /// The leader's high watermark, which may be beyond this replica's end.
@@ -53,7 +53,7 @@ impl Quorum {
             self.stand_for_election(now, effects);
             return Polled::Changed;
         }
-        // A leader that does not answer may have been replaced; any other voter may know the new one.
+        // An unresponsive leader may have been replaced, and any other voter may know the new one.
         if timed_out || self.peers.is_failing(follower.leader, now.instant) {
             self.fetch_from_anybody(now, log, effects);
         } else if self.may_show_log() && !self.peers.is_any_in_flight(now.instant) {
@@ -70,12 +70,13 @@ impl Quorum {
         if self.is_voter() {
             follower.fetch_deadline.min(self.anybody_ready_at())
         } else {
-            // After its timeout an observer keeps asking; the timeout itself has no further effect.
+            // After its fetch timeout an observer just keeps fetching from random voters, so only their readiness
+            // matters.
             self.anybody_ready_at()
         }
     }
 
-    /// Sends a Fetch to a random voter that is ready, unless another request is under way.
+    /// Sends a Fetch to a random voter that is ready, unless another request is in flight.
     pub(super) fn fetch_from_anybody(
         &mut self,
         now: Now,
@@ -95,7 +96,8 @@ impl Quorum {
         }
     }
 
-    /// Returns when a Fetch can next be sent to any voter. Never while the log is being synced, whose end calls again.
+    /// Returns when a Fetch can next be sent to some voter. While the log is being synced this is never, because the
+    /// end of the sync triggers a poll.
     pub(super) fn anybody_ready_at(&self) -> Instant {
         if !self.may_show_log() {
             return Instant::FAR_FUTURE;
@@ -132,7 +134,7 @@ impl Quorum {
         }
     }
 
-    /// Restarts the fetch timeout after a valid answer from the leader.
+    /// Restarts the fetch timeout after a valid response from the leader.
     pub(super) fn leader_is_alive(&mut self, now: Now) {
         let deadline = now.instant + self.config.fetch_timeout;
         if let Role::Follower(follower) = &mut self.role {
@@ -141,7 +143,7 @@ impl Quorum {
         }
     }
 
-    /// Learns the leader's high watermark. It applies to records being appended once they are in the log.
+    /// Records the leader's high watermark. If an append is in progress, it takes effect when the append completes.
     pub(super) fn hear_high_watermark(
         &mut self,
         log: &dyn QuorumLog,
@@ -159,7 +161,7 @@ impl Quorum {
         }
     }
 
-    /// Raises the high watermark to the leader's, as far as this replica's log reaches.
+    /// Raises the high watermark to the leader's, capped at the local log end offset.
     pub(super) fn follow_high_watermark(&mut self, log: &dyn QuorumLog, effects: &mut Vec<Effect>) {
         if let Role::Follower(follower) = &self.role
             && let Some(told) = follower.leader_high_watermark

@@ -10,13 +10,13 @@ use super::{
 };
 use crate::prelude::*;
 
-/// `OBSERVER_SESSION_TIMEOUT_MS`: the leader forgets an observer after this silence.
+/// `OBSERVER_SESSION_TIMEOUT_MS`: an observer that has not fetched for this long is dropped.
 const OBSERVER_SESSION: Duration = Duration::from_secs(300);
 
 #[derive(Debug)]
 struct Progress {
     key: ReplicaKey,
-    /// The replica that fetched last. A voter is configured without its directory.
+    /// The key from the latest Fetch. It includes the directory id, which the configured key may lack.
     seen: ReplicaKey,
     /// All records before it are in the replica's log, and synced if it is a voter.
     end: Option<Offset>,
@@ -50,7 +50,7 @@ impl Progress {
     }
 }
 
-/// A Fetch that waits for records, or for a higher high watermark.
+/// A Fetch that is waiting (long polling) for records or for a higher high watermark.
 #[derive(Debug)]
 pub(super) struct Parked {
     pub token: RequestToken,
@@ -71,7 +71,7 @@ pub(super) struct Leader {
     /// Other voters that fetched since the check-quorum timeout was last reset.
     heard: SortedSet<BrokerId>,
     check_quorum_deadline: Instant,
-    /// When each voter that does not fetch gets the next BeginQuorumEpoch.
+    /// When the next BeginQuorumEpoch is due for each voter. A Fetch from that voter postpones it.
     begin_due: SortedMap<BrokerId, Instant>,
     pub parked: Vec<Parked>,
 }
@@ -123,8 +123,8 @@ impl Leader {
     }
 }
 
-/// Returns the time without a majority after which the leader resigns. It is longer than the followers' fetch timeout,
-/// to allow for latency (`CHECK_QUORUM_TIMEOUT_FACTOR`).
+/// Returns how long the leader waits for fetches from a majority before it resigns. This is longer than the followers'
+/// fetch timeout, to allow for latency (`CHECK_QUORUM_TIMEOUT_FACTOR`).
 fn check_quorum_timeout(config: &QuorumConfig) -> Duration {
     config.fetch_timeout * 3 / 2
 }
@@ -158,7 +158,7 @@ impl Quorum {
         begin.chain(parked).chain(check).min().unwrap_or(Instant::FAR_FUTURE)
     }
 
-    /// Sends BeginQuorumEpoch to the voters that do not fetch: at first all of them.
+    /// Sends BeginQuorumEpoch to the voters that are not fetching, which initially is all of them.
     fn begin_epoch(&mut self, now: Now, effects: &mut Vec<Effect>) {
         let Role::Leader(leader) = &self.role else { return };
         let due = leader.begin_due.iter().filter(|(_, due)| **due <= now.instant);
@@ -177,7 +177,8 @@ impl Quorum {
         }
     }
 
-    /// Delays a voter's BeginQuorumEpoch by half a fetch timeout, so that the voter never times out.
+    /// Postpones a voter's BeginQuorumEpoch by half a fetch timeout, so that it still arrives before the voter times
+    /// out.
     fn begin_later(&mut self, now: Now, voter: BrokerId) {
         let due = now.instant + self.config.fetch_timeout / 2;
         if let Role::Leader(leader) = &mut self.role
@@ -233,7 +234,7 @@ impl Quorum {
         self.begin_later(now, replica.id);
     }
 
-    /// Moves the high watermark after the leader's or a voter's log has grown, and answers parked Fetches.
+    /// Moves the high watermark after the leader's or a voter's log has grown, and completes parked Fetches.
     pub(super) fn advance_leader(&mut self, log: &dyn QuorumLog, effects: &mut Vec<Effect>) {
         let own = self.acknowledged(log);
         let rule = self.config.policies.commit_rule;

@@ -1,28 +1,38 @@
-//! The metadata quorum (KRaft), sans-io: elections, commits and truncation.
+//! The metadata quorum (KRaft) as a sans-io state machine: elections, commits and truncation.
 //!
-//! A [`Quorum`] is one replica of `__cluster_metadata-0`: a voter or an observer. It follows Kafka 4.x's
-//! `KafkaRaftClient` and `QuorumState`: KIP-595 (a Raft whose followers fetch), KIP-630 (snapshots), KIP-853 (a replica
-//! is an id and a directory id) and KIP-996 (pre-vote). The configured voters never change, so UpdateRaftVoter is
-//! missing.
+//! A [`Quorum`] is one replica of `__cluster_metadata-0`, either a voter or an observer. It follows Kafka 4.x's
+//! `KafkaRaftClient` and `QuorumState`: KIP-595 (pull-based Raft), KIP-630 (snapshots), KIP-853 (replicas are
+//! identified by node id and directory id) and KIP-996 (pre-vote). The voter set is static, so UpdateRaftVoter is not
+//! implemented.
 //!
-//! The roles of a replica:
+//! # Roles
 //!
-//! - `Unattached`: knows the epoch, not the leader.
-//! - `Prospective`: asks whether it would win an election.
-//! - `Candidate`: has raised the epoch and asks for votes.
-//! - `Leader`, then `Resigned`; or `Follower` of the elected leader.
+//! - `Unattached`: knows the epoch, but not the leader.
+//! - `Prospective`: holds a pre-vote to find out whether it could win an election.
+//! - `Candidate`: has bumped the epoch and requests votes.
+//! - `Leader`, later `Resigned`; or `Follower` of the elected leader.
 //!
-//! Observers are only unattached or followers, and never vote.
+//! Observers are only ever unattached or followers, and never vote.
 //!
-//! **The shell.** One task per replica gives inputs to the core one after the other. It performs each call's
-//! [`Effect`]s completely and in order before the next call. A vote is durable before it is answered, because
-//! [`Effect::Persist`] comes before [`Effect::Answer`]. Answers to requests and the end of a log sync come back as
-//! inputs. After the log's start or end changed, by an effect or an append of the controller, `handle_log_changed` is
-//! the next input.
+//! # Contract with the shell
 //!
-//! Read in this order: `quorum` (state and inputs), `log` (the core's view of the log), `transitions`, the roles
-//! (`unattached`, `prospective`, `candidate`, `leader`, `follower`, `resigned`), `votes`, `epochs`, `fetches`,
-//! `snapshots`, `responses`, `peers`; `wire` for Kafka's encoding.
+//! The shell is the broker task that does the I/O for a replica. It feeds in one input at a time, and performs all of a
+//! call's [`Effect`]s in order before the next call. A vote is thus durable before the response is sent, because
+//! [`Effect::Persist`] precedes [`Effect::Answer`]. Responses and completed log syncs come back as inputs. Whenever the
+//! log's start or end changes, through an effect or an append by the controller, the next input must be
+//! `handle_log_changed`.
+//!
+//! # Modules, in reading order
+//!
+//! | module | contents |
+//! |---|---|
+//! | `quorum`, `effect` | the state, its inputs and its outputs |
+//! | `config`, `log` | settings and historical bugs; the read-only view of the log |
+//! | `transitions`, `election_state` | role changes; the `quorum-state` file |
+//! | `unattached`, `prospective`, `candidate`, `leader`, `follower`, `resigned` | one role each |
+//! | `votes`, `epochs`, `fetches`, `snapshots` | Vote; BeginQuorumEpoch and EndQuorumEpoch; Fetch; FetchSnapshot |
+//! | `responses`, `peers` | common response handling; in-flight requests and backoff |
+//! | `messages`, `replica_key`, [`wire`] | message types, and their conversion to and from Kafka's |
 
 mod candidate;
 mod config;

@@ -1,4 +1,4 @@
-//! The core's view of the metadata log, and its conclusions: `ReplicatedLog`.
+//! The state machine's read-only view of the metadata log, and the checks built on it (Kafka's `ReplicatedLog`).
 
 use super::OffsetAndEpoch;
 use crate::prelude::*;
@@ -32,7 +32,7 @@ pub trait QuorumLog {
 pub(crate) const BOOTSTRAP_SNAPSHOT: OffsetAndEpoch =
     OffsetAndEpoch::new(Offset(0), LeaderEpoch(0));
 
-/// A leader's verdict on a replica's position.
+/// Result of validating a replica's fetch position (`ValidOffsetAndEpoch`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Position {
     /// The logs agree up to the replica's position.

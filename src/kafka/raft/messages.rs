@@ -1,7 +1,7 @@
-//! The quorum's requests and answers; `wire` converts them to Kafka's messages and back.
+//! The quorum's requests and responses. `wire` converts them to and from Kafka's messages.
 //!
-//! There is only one partition, `__cluster_metadata-0`, so the schemas' lists of topics and partitions are missing
-//! here. The shell knows the addresses of nodes.
+//! There is only one partition, `__cluster_metadata-0`, so the schemas' lists of topics and partitions are omitted. So
+//! are node addresses, which only the shell needs.
 
 use super::{OffsetAndEpoch, ReplicaKey};
 use crate::prelude::*;
@@ -20,12 +20,12 @@ pub enum Request {
 /// Whether a vote is binding (KIP-996).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Ballot {
-    /// "Would you vote for me?" The voter does not store its answer.
+    /// A non-binding vote. The voter does not persist it.
     PreVote,
     Vote,
 }
 
-/// Asks for a vote, or whether one would be granted (KIP-996).
+/// Requests a vote or a pre-vote (KIP-996).
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct VoteRequest {
@@ -40,7 +40,7 @@ pub struct VoteRequest {
     pub ballot: Ballot,
 }
 
-/// Tells a voter who has won the election.
+/// Announces the elected leader to a voter.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct BeginQuorumEpochRequest {
@@ -50,7 +50,7 @@ pub struct BeginQuorumEpochRequest {
     pub epoch: LeaderEpoch,
 }
 
-/// Tells a voter that the leader resigns, and who should succeed it.
+/// Notifies a voter that the leader is resigning, and lists its preferred successors.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct EndQuorumEpochRequest {
@@ -61,12 +61,12 @@ pub struct EndQuorumEpochRequest {
     pub preferred_candidates: Vec<ReplicaKey>,
 }
 
-/// Asks the leader for records. It also says how far the replica has come.
+/// Requests records from the leader. The fetch offset also reports the replica's progress.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct FetchRequest {
     pub cluster_id: Option<String>,
-    /// Id -1 is a client that keeps no replica.
+    /// Id -1 is a client that is not a replica.
     pub replica: ReplicaKey,
     /// The replica's current epoch.
     pub epoch: LeaderEpoch,
@@ -75,12 +75,12 @@ pub struct FetchRequest {
     pub offset: Offset,
     pub max_wait: Duration,
     pub max_bytes: i32,
-    /// The high watermark that the replica knows (KIP-1166), -1 for none; the leader answers at once if its own is
+    /// The high watermark that the replica knows (KIP-1166), -1 for none; the leader responds immediately if its own is
     /// higher. `i64::MAX` in versions without this field.
     pub high_watermark: Offset,
 }
 
-/// Asks the leader for a part of a snapshot.
+/// Requests a chunk of a snapshot from the leader.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct FetchSnapshotRequest {
@@ -88,12 +88,12 @@ pub struct FetchSnapshotRequest {
     pub replica: ReplicaKey,
     pub epoch: LeaderEpoch,
     pub snapshot: OffsetAndEpoch,
-    /// The number of its bytes that the replica has.
+    /// Byte position in the snapshot: how much the replica has already received.
     pub position: u64,
     pub max_bytes: i32,
 }
 
-/// The sender's error, epoch and leader, part of nearly every answer.
+/// The responder's error code, epoch and known leader, which nearly every response carries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Standing {
     pub error: Option<ResponseError>,
@@ -101,11 +101,11 @@ pub struct Standing {
     pub leader: Option<BrokerId>,
 }
 
-/// The answer to a [`Request`].
+/// The response to a [`Request`].
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub enum Response {
-    /// The request as a whole was refused (a top-level error).
+    /// A top-level error: the whole request was rejected.
     Refused(ResponseError),
     Vote {
         standing: Standing,
@@ -117,7 +117,7 @@ pub enum Response {
     FetchSnapshot(FetchSnapshotResponse),
 }
 
-/// The leader's answer to a [`FetchRequest`].
+/// The response to a [`FetchRequest`].
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct FetchResponse {
@@ -131,7 +131,7 @@ pub struct FetchResponse {
 /// The records for a fetch, or what the replica must do first.
 #[derive(Clone, PartialEq, Debug)]
 pub enum FetchOutcome {
-    /// Whole batches; empty if there are none, and with errors.
+    /// Complete batches. Empty if there are none, or if the response has an error.
     Records(Bytes),
     /// The replica's log agrees with the leader's at most up to here.
     Diverging(OffsetAndEpoch),
@@ -139,16 +139,16 @@ pub enum FetchOutcome {
     Snapshot(OffsetAndEpoch),
 }
 
-/// The leader's answer to a [`FetchSnapshotRequest`].
+/// The response to a [`FetchSnapshotRequest`].
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct FetchSnapshotResponse {
     pub standing: Standing,
-    /// `None` with errors.
+    /// `None` if the response has an error.
     pub part: Option<SnapshotPart>,
 }
 
-/// Some bytes of a snapshot's file.
+/// A chunk of a snapshot file.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct SnapshotPart {
@@ -156,6 +156,6 @@ pub struct SnapshotPart {
     /// Size of the whole snapshot in bytes.
     pub size: u64,
     pub position: u64,
-    /// May begin and end within a batch.
+    /// Not aligned to batch boundaries.
     pub bytes: Bytes,
 }

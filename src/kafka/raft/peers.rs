@@ -1,4 +1,4 @@
-//! The voters as receivers of requests: one request at a time each, and a backoff after a failure (`RequestManager`).
+//! Request state per voter: one request in flight at a time, and a backoff after a failure (`RequestManager`).
 
 use super::Correlation;
 use crate::prelude::*;
@@ -9,11 +9,13 @@ enum Peer {
     BackingOff { until: Instant },
 }
 
-/// - The replica waits for at most one request to a peer.
-/// - An answer that it no longer waits for has no effect. A change of role forgets all requests.
+/// Tracks outgoing requests.
+///
+/// - At most one request to each peer is awaited.
+/// - A response that is no longer awaited is ignored. A role change abandons all requests.
 #[derive(Debug)]
 pub(super) struct Peers {
-    /// Peers that are ready are not in it.
+    /// Peers without an entry are ready.
     busy: SortedMap<BrokerId, Peer>,
     next: u64,
     request_timeout: Duration,
@@ -37,7 +39,7 @@ impl Peers {
         }
     }
 
-    /// True if the last request to `peer` failed, or was not answered in time.
+    /// True if the last request to `peer` failed or timed out.
     pub(crate) fn is_failing(&self, peer: BrokerId, now: Instant) -> bool {
         match self.busy.get(&peer) {
             None => false,
@@ -46,12 +48,12 @@ impl Peers {
         }
     }
 
-    /// True if the replica waits for an answer.
+    /// True if any request is in flight and has not timed out.
     pub(crate) fn is_any_in_flight(&self, now: Instant) -> bool {
         self.latest_in_flight().is_some_and(|until| until > now)
     }
 
-    /// Returns when the latest request without an answer times out, or did.
+    /// Returns the latest timeout among the unanswered requests. It may be in the past.
     pub(crate) fn latest_in_flight(&self) -> Option<Instant> {
         let awaited = self.busy.values().filter_map(|peer| match peer {
             Peer::Awaiting { until, .. } => Some(*until),
@@ -60,7 +62,8 @@ impl Peers {
         awaited.max()
     }
 
-    /// Notes a request. This also removes requests that timed out, because their answers must not mix with later ones.
+    /// Records a sent request. Also drops requests that have timed out, so that their responses cannot interleave with
+    /// later ones.
     pub(crate) fn sent(&mut self, peer: BrokerId, now: Instant) -> Correlation {
         self.busy.retain(|_, peer| !matches!(peer, Peer::Awaiting { until, .. } if *until <= now));
         let correlation = Correlation(self.next);
@@ -70,7 +73,7 @@ impl Peers {
         correlation
     }
 
-    /// Notes the end of a request, with or without an answer. Returns false if the replica no longer waits for it.
+    /// Records that a request completed or failed. Returns false if it was no longer awaited.
     pub(crate) fn answered(&mut self, peer: BrokerId, correlation: Correlation) -> bool {
         match self.busy.get(&peer) {
             Some(Peer::Awaiting { correlation: awaited, .. }) if *awaited == correlation => {
@@ -86,7 +89,7 @@ impl Peers {
         self.busy.insert(peer, Peer::BackingOff { until });
     }
 
-    /// Forgets all requests, after a change of role.
+    /// Abandons all requests after a role change.
     pub(crate) fn reset(&mut self) {
         self.busy.clear();
     }

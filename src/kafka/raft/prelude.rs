@@ -1,4 +1,4 @@
-//! The names of other crates that many files of this one need.
+//! Imports shared by most modules of this crate.
 
 pub(crate) use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! A voter that asks whether it would be elected, before it disturbs the quorum with a new epoch (`ProspectiveState`).
+//! The prospective role: a voter that holds a pre-vote before it disrupts the quorum with a new epoch
+//! (`ProspectiveState`).
 
 use super::{
     Ballot, Effect, Now, Quorum, QuorumLog,
@@ -10,7 +11,7 @@ use crate::prelude::*;
 #[derive(Debug)]
 pub(super) struct Prospective {
     pub tally: Tally,
-    /// Elections in a row, this one included.
+    /// Number of consecutive elections, including this one.
     pub retries: u32,
     pub election_deadline: Instant,
 }
@@ -34,7 +35,8 @@ impl Quorum {
             return Polled::Changed;
         }
         if prospective.tally.is_lost() || now.instant >= prospective.election_deadline {
-            // Returns to the leader it may still know; otherwise waits for news until its election timeout.
+            // Go back to following the last known leader, or stay unattached until the election timeout if there is
+            // none.
             match self.election.leader {
                 Some(leader) => self.become_follower(now, self.election.epoch, leader, effects),
                 None => self.become_unattached(now, self.election.epoch, effects),

@@ -8,12 +8,12 @@ use super::{
 };
 use crate::prelude::*;
 
-/// The random number of a call, uniform over all values.
+/// Randomness for one call, uniform over all `u32` values.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Jitter(pub u32);
 
 impl Jitter {
-    /// Returns a number from 0 up to, not including, `bound`.
+    /// Scales the jitter to `0..bound`.
     pub(super) fn below(self, bound: u64) -> u64 {
         let scaled = (u128::from(self.0) * u128::from(bound)) >> 32;
         u64::try_from(scaled).expect("a part of a u64")
@@ -24,7 +24,7 @@ impl Jitter {
     }
 }
 
-/// The time of a call. Each call has a new jitter, which spreads elections and retries.
+/// The current time, with fresh jitter for each call to randomise election timeouts and retries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct Now {
@@ -54,21 +54,21 @@ pub enum RoleName {
     Resigned,
 }
 
-/// One replica of the metadata quorum.
+/// One replica of the metadata quorum. Its invariants:
 ///
-/// - Its epoch never falls, and it votes at most once in each.
-/// - Effects that depend on epoch or vote follow after both were persisted.
+/// - Its epoch never decreases, and it votes at most once per epoch.
+/// - Effects that depend on the epoch or vote are emitted after both are persisted.
 /// - Fetch and Vote requests report only the durable part of its log.
-/// - The high watermark it reports never falls. Its log reaches it, or is being changed.
-/// - It leads, or has resigned, exactly if it knows itself as the leader of its epoch.
+/// - The high watermark that it reports never decreases, and is within the log unless the log is being changed.
+/// - It is leader or resigned if and only if it is the known leader of its epoch.
 #[derive(Debug)]
 pub struct Quorum {
     pub(super) config: QuorumConfig,
     pub(super) role: Role,
     pub(super) election: ElectionState,
-    /// Contents of `quorum-state`, at the latest before any later effect.
+    /// What `quorum-state` contains once the effects emitted so far have been performed.
     pub(super) persisted: ElectionState,
-    /// The highest that this process knows.
+    /// The highest value seen since the process started.
     pub(super) high_watermark: Option<Offset>,
     pub(super) peers: Peers,
     /// All records before it are durable.
@@ -90,8 +90,8 @@ pub struct ReplicaProgress {
 }
 
 impl Quorum {
-    /// Resumes the state of the last process. `stored` is the contents of `quorum-state`, if the file exists. A stored
-    /// leader is available from [`Self::leader`], without an effect.
+    /// Starts a replica from its persisted state. `stored` is the contents of `quorum-state`, if the file exists. A
+    /// stored leader is available from [`Self::leader`], but not announced by an effect.
     pub fn start(
         now: Now,
         config: QuorumConfig,
@@ -117,7 +117,8 @@ impl Quorum {
         quorum
     }
 
-    /// Takes the request of another replica. The answer is an effect with its token, now or later.
+    /// Handles a request from another replica. The response is an effect carrying `token`, from this call or a later
+    /// one.
     pub fn handle_request(
         &mut self,
         now: Now,
@@ -138,7 +139,7 @@ impl Quorum {
         self.poll(now, log, effects);
     }
 
-    /// Handles the answer of voter `from`, even if the replica no longer waits for it.
+    /// Handles a response from voter `from`. It is ignored if the request is no longer awaited.
     pub fn handle_response(
         &mut self,
         now: Now,
@@ -154,7 +155,7 @@ impl Quorum {
         self.poll(now, log, effects);
     }
 
-    /// Handles a request without an answer: refused, disconnected, or unreadable.
+    /// Handles a request that failed: the connection was refused or lost, or the response was malformed.
     pub fn handle_request_failed(
         &mut self,
         now: Now,
@@ -169,8 +170,8 @@ impl Quorum {
         self.poll(now, log, effects);
     }
 
-    /// Handles a new start or end of the log: an effect was performed, the controller appended as leader, or a local
-    /// snapshot replaced old records.
+    /// Handles a change of the log's start or end: an effect was performed, the controller appended as leader, or a
+    /// local snapshot replaced old records.
     pub fn handle_log_changed(&mut self, now: Now, log: &dyn QuorumLog, effects: &mut Vec<Effect>) {
         self.log_in_flux = false;
         self.want_sync(log, effects);
@@ -205,7 +206,7 @@ impl Quorum {
         self.poll(now, log, effects);
     }
 
-    /// Performs everything that is due; safe at any time.
+    /// Fires any timers that are due. Safe to call at any time.
     pub fn handle_deadline(&mut self, now: Now, log: &dyn QuorumLog, effects: &mut Vec<Effect>) {
         self.poll(now, log, effects);
     }
@@ -240,7 +241,7 @@ impl Quorum {
         }
     }
 
-    /// Checks the state after an input. What an election may change is checked when it changes.
+    /// Asserts the invariants after an input. Election state transitions are checked separately, when they happen.
     fn check_invariants(&self, log: &dyn QuorumLog) {
         let election = self.election;
         let persisted = self.persisted;
@@ -249,7 +250,7 @@ impl Quorum {
             Role::Leader(_) | Role::Resigned(_) => Some(self.config.local.id),
             Role::Follower(follower) => Some(follower.leader),
             Role::Unattached(_) | Role::Candidate(_) => None,
-            // It may return to its leader.
+            // A prospective replica remembers its leader, and may go back to following it.
             Role::Prospective(_) => election.leader,
         };
         assert!(
@@ -267,7 +268,7 @@ impl Quorum {
         );
     }
 
-    /// Returns what the replica is in its epoch.
+    /// Returns the replica's current role.
     pub fn role(&self) -> RoleName {
         match &self.role {
             Role::Unattached(_) => RoleName::Unattached,
@@ -289,7 +290,7 @@ impl Quorum {
         self.election.leader
     }
 
-    /// Returns what `quorum-state` must have.
+    /// Returns the state that `quorum-state` must contain.
     pub fn election(&self) -> ElectionState {
         self.election
     }
@@ -317,7 +318,7 @@ impl Quorum {
         }
     }
 
-    /// Returns the snapshot being fetched, and how many of its bytes are here.
+    /// Returns the snapshot being fetched, and the number of bytes received so far.
     pub fn fetching_snapshot(&self) -> Option<(OffsetAndEpoch, u64)> {
         match &self.role {
             Role::Follower(follower) => {
@@ -335,21 +336,21 @@ impl Quorum {
         }
     }
 
-    /// True if the log that a Fetch or Vote would report survives a power loss: no change and no sync of it is under
-    /// way. An observer never syncs, because its log does not count.
+    /// True if the log position that a Fetch or Vote would report is durable, that is, no change or sync is in
+    /// progress. An observer never syncs, because its log does not count towards a majority.
     ///
-    /// Kafka syncs within the append and needs no such check.
+    /// Kafka syncs as part of the append and needs no such check.
     pub(super) fn may_show_log(&self) -> bool {
         !self.log_in_flux && self.syncing.is_none()
     }
 
-    /// Requests a sync if one is needed and none is under way.
+    /// Requests a sync if one is needed and none is in progress.
     ///
-    /// Departure from Kafka: after a start, the log counts as not synced. Kafka treats all of it as durable, even
+    /// Departure from Kafka: after a restart, the log is treated as unsynced. Kafka treats all of it as durable, even
     /// records that its killed process had appended and not synced.
     pub(super) fn want_sync(&mut self, log: &dyn QuorumLog, effects: &mut Vec<Effect>) {
         let end = log.end_offset();
-        // The records that a local snapshot replaced are durable with it.
+        // Records covered by a local snapshot are durable in the snapshot.
         self.synced = self.synced.max(log.start_offset());
         if self.is_voter() && self.acknowledged(log) < end && self.syncing.is_none() {
             let sync = SyncToken(self.next_sync);
@@ -360,7 +361,7 @@ impl Quorum {
     }
 }
 
-/// Whether a role has nothing more to do, or changed to another.
+/// Whether a poll left the role unchanged or switched to another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Polled {
     Settled,

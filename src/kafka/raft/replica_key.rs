@@ -16,7 +16,7 @@ pub struct ReplicaKey {
 }
 
 impl ReplicaKey {
-    /// `directory` tells a replica from one with the same id and another disk (KIP-853).
+    /// `directory` distinguishes replicas with the same id on different disks (KIP-853).
     pub const fn new(id: BrokerId, directory: Uuid) -> Self {
         ReplicaKey { id, directory }
     }
@@ -37,7 +37,7 @@ impl fmt::Display for ReplicaKey {
     }
 }
 
-/// The end of a log or a snapshot. A later epoch is further, whatever the offsets.
+/// The end of a log or a snapshot. Ordered by epoch first, then by offset.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 #[allow(missing_docs)]
 pub struct OffsetAndEpoch {

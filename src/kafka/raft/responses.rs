@@ -1,11 +1,11 @@
-//! Answers to this replica's requests: the common part (`maybeHandleCommonResponse`), and the dispatch by type.
+//! Responses to this replica's requests: the common handling (`maybeHandleCommonResponse`), and dispatch by type.
 
 use super::{
     Effect, Now, Quorum, QuorumLog, ReplicaKey, Request, Response, Standing, quorum::Role,
 };
 use crate::prelude::*;
 
-/// Result of handling an answer.
+/// Result of handling a response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Outcome {
     /// The next request can go out at once.
@@ -30,7 +30,7 @@ impl Quorum {
                     self.without_error(standing, |it| it.vote_answered(from, granted))
                 })
             }
-            // The answer has no further effect: a voter's Fetch shows that it knows the leader.
+            // Nothing more to do: the voter's Fetch will show that it knows the leader.
             Response::BeginQuorumEpoch(standing) => self
                 .take_standing(now, standing, effects)
                 .unwrap_or_else(|| self.without_error(standing, |_| ())),
@@ -74,10 +74,10 @@ impl Quorum {
         }
     }
 
-    /// Learns epoch and leader; returns `None` if the rest of the answer must be handled.
+    /// Updates epoch and leader from a response. Returns `None` if the caller must handle the rest of it.
     ///
-    /// Departure from Kafka: an error without new information causes a backoff. Kafka treats most such errors as
-    /// handled and asks again at once. So a resigned leader's follower repeats its request as fast as answers arrive.
+    /// Departure from Kafka: an error that carries no new information causes a backoff. Kafka treats most such errors
+    /// as handled and retries immediately, so the follower of a resigned leader retries in a tight loop.
     fn take_standing(
         &mut self,
         now: Now,
@@ -87,7 +87,7 @@ impl Quorum {
         let Standing { error, epoch, leader } = standing;
         let known = self.election;
         if epoch < known.epoch || error == Some(ResponseError::UnknownLeaderEpoch) {
-            // The sender is behind and learns the epoch from others.
+            // The responder has a stale epoch, and will learn the current one from others.
             return Some(Outcome::Failed);
         }
         let newer = epoch > known.epoch;
@@ -101,7 +101,8 @@ impl Quorum {
             if learnt.is_err() || !moved {
                 return Some(Outcome::Failed);
             }
-            // An observer or voter that searched for the leader found it, and the answer already has records.
+            // A replica that was searching for the leader may have reached it directly, and the response then has
+            // records.
             return (newer || error.is_some()).then_some(Outcome::Done);
         }
         None
@@ -112,7 +113,7 @@ impl Quorum {
         ReplicaKey::new(voter, directory)
     }
 
-    /// Sends a request unless `to` has not answered the last one yet, or failed just now.
+    /// Sends a request, unless one to `to` is still in flight or `to` is in backoff.
     pub(super) fn send_if_ready(
         &mut self,
         now: Now,

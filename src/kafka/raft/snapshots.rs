@@ -1,5 +1,5 @@
-//! FetchSnapshot, both sides (KIP-630). A replica whose next records are only in a snapshot fetches it in parts to
-//! replace its log.
+//! Both sides of FetchSnapshot (KIP-630). A replica whose next records exist only in a snapshot fetches it in chunks,
+//! and replaces its log with it.
 
 use super::{
     Effect, FetchSnapshotRequest, FetchSnapshotResponse, Now, Quorum, QuorumLog, RequestToken,
@@ -54,9 +54,9 @@ impl Quorum {
         }
     }
 
-    /// Handles the leader's answer to a follower, unless it has an error common to all answers.
+    /// Handles a FetchSnapshot response that the common handling did not consume.
     ///
-    /// After a part that does not fit, the follower starts again, after a backoff; Kafka throws.
+    /// After an unexpected chunk the follower backs off and starts over, where Kafka throws.
     pub(super) fn snapshot_fetched(
         &mut self,
         now: Now,

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::prelude::*;
 
-/// A message names another leader for an epoch than the known one: a bug, or a sender that is not a voter.
+/// A message names a different leader than the one known for that epoch: a bug, or a sender that is not a voter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct InconsistentLeader;
 
@@ -30,12 +30,12 @@ impl Quorum {
                 effects,
             );
         } else if stored.leader == Some(local.id) {
-            // A restarted leader must not lead on, because it may have lost records it had sent. Nor may it vote for
-            // another.
+            // A restarted leader must not continue to lead, because it may have lost records that it had already
+            // replicated. It must not vote for another candidate in this epoch either.
             let resigned = Resigned::new(self.config.others(), deadline, Vec::new());
             self.enter(Role::Resigned(resigned), stored, effects);
         } else if stored.voted == Some(local) && self.is_voter() {
-            // Another may have won, and the candidate finds out when it asks for votes.
+            // Another candidate may have won. This one finds out when it requests votes.
             let election = ElectionState { leader: None, ..stored };
             let candidate = Candidate::new(Tally::new(&self.config), 1, deadline);
             self.enter(Role::Candidate(candidate), election, effects);
@@ -59,7 +59,7 @@ impl Quorum {
         }
     }
 
-    /// Returns a random election timeout; never for an observer.
+    /// Returns a randomised election deadline, or the far future for an observer.
     pub(super) fn election_deadline(&self, now: Now) -> Instant {
         if self.is_voter() {
             let base = self.config.election_timeout;
@@ -69,7 +69,7 @@ impl Quorum {
         }
     }
 
-    /// Takes the role, and persists epoch, leader and vote before any later effect.
+    /// Switches to the role, and persists epoch, leader and vote before any later effect.
     fn enter(&mut self, role: Role, election: ElectionState, effects: &mut Vec<Effect>) {
         if let Role::Leader(leader) = &self.role
             && leader.announced
@@ -89,7 +89,8 @@ impl Quorum {
         }
     }
 
-    /// Persists a changed state. A call that learns an epoch and votes in it writes once; nothing was sent in between.
+    /// Persists the state if it changed. A call that both enters an epoch and votes in it writes only once, which is
+    /// safe because nothing is sent in between.
     fn persist(&mut self, election: ElectionState, effects: &mut Vec<Effect>) {
         if self.persisted == election {
             return;
@@ -112,7 +113,8 @@ impl Quorum {
         effects: &mut Vec<Effect>,
     ) {
         let election_deadline = match &self.role {
-            // The deadline stays, so that a replica which keeps learning new epochs still stands for election.
+            // Keep the deadline, so that a stream of new epochs cannot stop this replica from ever starting an
+            // election.
             Role::Unattached(unattached) => unattached.election_deadline,
             Role::Candidate(candidate) => candidate.election_deadline,
             Role::Prospective(prospective) if !prospective.tally.is_lost() => {
@@ -127,7 +129,7 @@ impl Quorum {
         self.peers.reset();
     }
 
-    /// Gives this epoch's only vote. Unattached and prospective replicas can vote and keep their role. They get a new
+    /// Casts this epoch's only vote. Unattached and prospective replicas can vote and keep their role. They get a new
     /// election timeout, because the candidate may win.
     pub(super) fn vote_for(&mut self, now: Now, candidate: ReplicaKey, effects: &mut Vec<Effect>) {
         let election = ElectionState { voted: Some(candidate), ..self.election };
@@ -157,7 +159,7 @@ impl Quorum {
         self.peers.reset();
     }
 
-    /// Stands for election, after a timeout without a leader or a lost election.
+    /// Starts an election, after a timeout without a leader or after losing one.
     pub(super) fn stand_for_election(&mut self, now: Now, effects: &mut Vec<Effect>) {
         match self.config.policies.pre_vote {
             PreVote::On => self.become_prospective(now, effects),
@@ -192,7 +194,8 @@ impl Quorum {
         self.peers.reset();
     }
 
-    /// Leads after a majority's votes. Appends the epoch's first record at once; nothing can be committed before it.
+    /// Becomes leader after winning the vote, and appends the epoch's first record. Nothing can be committed until that
+    /// record is.
     pub(super) fn become_leader(
         &mut self,
         now: Now,
@@ -223,7 +226,7 @@ impl Quorum {
         self.peers.reset();
     }
 
-    /// Learns epoch and leader from a request or an answer (`maybeTransition`).
+    /// Updates epoch and leader from a request or response (`maybeTransition`).
     pub(super) fn learn(
         &mut self,
         now: Now,

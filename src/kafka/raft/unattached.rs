@@ -1,6 +1,6 @@
 //! A replica that knows the epoch but not its leader, whether it voted or not (`UnattachedState`).
 //!
-//! It searches for the leader with a Fetch to one voter after the other, until its election timeout passes.
+//! It searches for the leader by sending Fetch to one random voter at a time, until its election timeout passes.
 
 use super::{
     Effect, Now, Quorum, QuorumLog,

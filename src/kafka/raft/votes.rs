@@ -1,4 +1,4 @@
-//! Votes and pre-votes: requests, answers and counting (`EpochElection`, KIP-996).
+//! Votes and pre-votes: requests, responses and counting (`EpochElection`, KIP-996).
 
 use super::{
     Ballot, Effect, Now, Quorum, QuorumConfig, QuorumLog, ReplicaKey, Request, RequestToken,
@@ -29,7 +29,7 @@ impl Tally {
         Tally { voters, majority: config.majority() }
     }
 
-    /// Records a vote. Only a voter's first answer counts.
+    /// Records a vote. Only a voter's first response counts.
     fn record(&mut self, voter: BrokerId, granted: bool) {
         if let Some(answer @ None) = self.voters.get_mut(&voter) {
             *answer = Some(if granted { Answer::Granted } else { Answer::Rejected });
@@ -89,8 +89,8 @@ impl Quorum {
         }
     }
 
-    /// Returns when the next voter without an answer can be asked. Never while the log is being synced, whose end calls
-    /// again.
+    /// Returns when the next request can go to a voter that has not responded. While the log is being synced this is
+    /// never, because the end of the sync triggers a poll.
     pub(super) fn voters_ready_at(&self, tally: &Tally) -> Instant {
         if !self.may_show_log() {
             return Instant::FAR_FUTURE;
@@ -184,7 +184,7 @@ impl Quorum {
     }
 }
 
-/// The reason why a request is refused.
+/// Why a request is rejected: a top-level or a partition-level error.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Refusal {
     Whole(ResponseError),

@@ -23,8 +23,8 @@ pub trait LogView {
     }
 }
 
-/// Returns the largest epoch that a reader's log may share with this one, and its end here, if the logs diverge. The
-/// reader has all records before `offset`, the last of them from `last_epoch`.
+/// Detects whether a fetcher's log diverges from this one. If so, returns the largest epoch they may share and its end
+/// offset in this log. The fetcher has all records before `offset`, the last of them from `last_epoch`.
 pub(super) fn diverging(
     log: &dyn LogView,
     last_epoch: Option<LeaderEpoch>,

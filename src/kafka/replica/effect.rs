@@ -7,32 +7,31 @@ use retrial_types::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionEpoch, 
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum Effect {
-    /// Lead: stop fetching, accept produce requests, and begin the epoch at the log's end in its epoch history (durably
-    /// before any append).
+    /// Become leader: stop fetching, accept produce requests, and add the epoch to the leader epoch cache at the log
+    /// end offset (durably, before any append).
     BecomeLeader {
         epoch: LeaderEpoch,
     },
-    /// Follow: answer requests that wait for the leader with NOT_LEADER_OR_FOLLOWER, and fetch from `leader`, if there
-    /// is one.
+    /// Become follower: fail delayed requests with NOT_LEADER_OR_FOLLOWER, and fetch from `leader`, if there is one.
     BecomeFollower {
         leader: Option<BrokerId>,
         epoch: LeaderEpoch,
     },
-    /// Set the log's high watermark, kept within the log, and check the requests that wait for it.
+    /// Set the log's high watermark, clamped to the log's range, and try to complete the requests that wait for it.
     SetHighWatermark(Offset),
-    /// The smallest log start among the replicas rose: check the waiting DeleteRecords requests.
+    /// The smallest log start offset among the replicas increased: try to complete delayed DeleteRecords requests.
     LowWatermarkMoved,
-    /// Append the records of the answer being handled. If that fails, drop the later effects and call
+    /// Append the records of the response being handled. If that fails, drop the later effects and call
     /// `handle_append_failed`.
     AppendFetched,
     /// Delete records before this offset, as the leader did.
     RaiseLogStart(Offset),
-    /// Truncate the log and its epoch history to end at this offset or before it.
+    /// Truncate the log and its leader epoch cache to end at this offset or before it.
     TruncateTo(Offset),
     /// Empty the log; it continues at this offset.
     TruncateFullyAndStartAt(Offset),
-    /// Send this to the controller until it answers for this partition. Then call `handle_alter_partition_response`
-    /// once.
+    /// Send this to the controller, and retry until it returns a result for this partition. Then call
+    /// `handle_alter_partition_response` once.
     AlterPartition(AlterPartition),
     Observe(ReplicaChange),
 }
@@ -47,7 +46,7 @@ pub struct AlterPartition {
     pub new_isr: Vec<(BrokerId, BrokerEpoch)>,
 }
 
-/// The controller's answer to a successful [`AlterPartition`].
+/// The controller's response to a successful [`AlterPartition`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct AlteredPartition {

@@ -32,8 +32,8 @@ impl Isr {
         &self.committed
     }
 
-    /// True if the ISR may have `broker`, whatever the result of the pending request. A pending shrink does not count,
-    /// because it may fail.
+    /// True if `broker` is in the maximal ISR, that is, it may be a member once the pending request completes. A
+    /// pending shrink is ignored, because it may fail.
     pub(crate) fn may_hold(&self, broker: BrokerId) -> bool {
         let joining = matches!(&self.pending, Some(Pending { change: Change::Expand(joining), .. }) if *joining == broker);
         joining || self.committed.contains(&broker)
@@ -79,7 +79,7 @@ impl Isr {
         self.pending = Some(Pending { change, sent });
     }
 
-    /// Returns to the last confirmed ISR.
+    /// Drops the pending change, reverting to the last confirmed ISR.
     pub(crate) fn withdraw(&mut self) {
         self.pending = None;
     }

@@ -1,21 +1,30 @@
-//! One partition's replication, sans-io: leadership, fetching, commits.
+//! Replication of one partition as a sans-io state machine: leadership, fetching and commits.
 //!
 //! A [`Replica`] is one broker's replica of a partition. The controller's metadata makes it a [`Leader`] or a
-//! [`Follower`]. It handles fetches and answers in the context of [`ReplicaContext`], and returns [`Effect`]s; the log and the
-//! brokers' metadata stay with the shell. It follows Kafka's `Partition`, `Replica`, `AbstractFetcherThread` and
-//! `ReplicaFetcherThread`. Left out: future replicas (moves between log directories), tiered storage, replication
-//! quotas.
+//! [`Follower`]. It handles fetches and responses given a [`ReplicaContext`], and returns [`Effect`]s for the shell:
+//! the part of the broker that owns the log and the metadata, and does the I/O. It follows Kafka's `Partition`,
+//! `Replica`, `AbstractFetcherThread` and `ReplicaFetcherThread`. Not in this crate: future replicas (moves between log
+//! directories), tiered storage and replication quotas.
 //!
-//! **Commits.** A leader's high watermark is the smallest end offset among itself, its maximal ISR (including a pending
-//! member), and followers about to join. Followers learn it one fetch later. Records below it are on every member of
-//! the ISR, so every leader elected from the ISR has them.
+//! **Commits.** A leader's high watermark is the smallest log end offset among itself, its maximal ISR (including a
+//! pending member), and followers about to join. Followers learn it one fetch later. Records below it are on every
+//! member of the ISR, so every leader elected from the ISR has them.
 //!
-//! **Truncation.** A follower's log can differ from its leader's only above the high watermark. Its fetch names its
-//! last epoch. The leader answers where the logs diverge, and the follower truncates there. So two logs are equal up to
-//! any offset at which they have the same epoch.
+//! **Truncation.** A follower's log can differ from its leader's only above the high watermark. Each fetch carries the
+//! follower's last epoch, the leader responds with the point where the logs diverge, and the follower truncates there.
+//! Two logs are therefore identical up to any offset at which they have the same epoch.
 //!
-//! Read in this order: `context`, `effect`, `role` (the roles and their changes), `leader/`, `follower/`, `reading` (the
-//! answers of both roles), `policy` (behaviour of earlier Kafka releases).
+//! # Modules, in reading order
+//!
+//! | module | contents |
+//! |---|---|
+//! | `config`, `context`, `effect` | settings, inputs and outputs |
+//! | `role` | [`Replica`], and role changes |
+//! | `leader` | ISR changes, the high watermark, acks, and follower fetches |
+//! | `isr`, `remote` | the leader's view of the ISR, and of each follower |
+//! | `follower` | fetching and truncation |
+//! | `reading` | Fetch, ListOffsets and OffsetForLeaderEpoch, for both roles |
+//! | `policy` | switches for historical bugs |
 
 mod config;
 mod context;

@@ -1,12 +1,12 @@
-//! Behaviour of Kafka's replication in earlier releases, as named choices.
+//! Switches that reproduce historical bugs of Kafka's replication protocol.
 //!
-//! The defaults are the present protocol, except for [`MissedEpochs`], where that protocol loses data. Every other
-//! value either shipped or was ruled out by the protocol's design. Each loses data or lets logs diverge under some
-//! schedule, as `tests/historical.rs` shows. Each choice is read in one place.
+//! The defaults are the current protocol, except for [`MissedEpochs`], where that protocol loses data. Every other
+//! value either shipped in a release or was ruled out by the protocol's design. Each loses data or lets logs diverge
+//! under some schedule, as `tests/historical.rs` shows. Each switch is read in one place.
 
 use serde::{Deserialize, Serialize};
 
-/// The choices for the protocol, written as `truncation = "high-watermark"`. Missing ones have their defaults.
+/// The replication switches, written as `truncation = "high-watermark"`. Omitted ones take their defaults.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
 #[allow(missing_docs)]
@@ -31,18 +31,20 @@ pub enum Truncation {
     HighWatermark,
     /// To the end of its last epoch, as the leader reports it, without checking the epoch. KIP-101, 0.11 to 1.1.
     LeaderEpochKip101,
-    /// To the end of the largest epoch that both know; it asks until it finds one. KIP-279, 2.0 to 2.6.
+    /// To the end of the largest epoch that both know; it repeats OffsetForLeaderEpoch until it finds one. KIP-279, 2.0
+    /// to 2.6.
     LeaderEpochKip279,
-    /// It fetches at once and names its last epoch; the leader answers where the logs diverge. KIP-595, since 2.7.
+    /// It fetches immediately with its last epoch, and the response says where the logs diverge. KIP-595, since 2.7.
     #[default]
     OnFetch,
 }
 
-/// Whether a follower's requests name its leader epoch, so that a leader of another epoch refuses them.
+/// Whether a follower's requests carry its leader epoch, so that a leader in a different epoch rejects them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FetchEpochCheck {
-    /// Before 2.1. Matters only with a [`Truncation`] of that time, because since 2.7 a diverging fetch shows the same.
+    /// Before 2.1. Matters only with a [`Truncation`] of that era, because since 2.7 a diverging fetch detects the same
+    /// problem.
     Off,
     #[default]
     #[serde(rename = "kip-320")]
@@ -70,14 +72,14 @@ pub enum HighWatermarkOver {
     MaximalIsr,
 }
 
-/// Whether an answer to AlterPartition certainly belongs to the pending change.
+/// Whether an AlterPartition response is guaranteed to belong to the pending change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum AlterResponseMatch {
-    /// No. After newer metadata a leader may send a second request before the answer to the first, and mistake one
-    /// answer for the other. 2.7 and 2.8 (KAFKA-12686).
+    /// No. After newer metadata a leader may send a second request before the response to the first, and mistake one
+    /// response for the other. 2.7 and 2.8 (KAFKA-12686).
     Loose,
-    /// Yes. The leader waits for an answer before its next request.
+    /// Yes. The leader waits for the response before its next request.
     #[default]
     SentState,
 }
@@ -92,7 +94,7 @@ pub enum DivergingFetch {
     Ignored,
 }
 
-/// Whether a leader identifies its followers by incarnation or only by broker id.
+/// Whether a leader identifies its followers by broker epoch or only by broker id.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FetchBrokerEpoch {
@@ -103,13 +105,13 @@ pub enum FetchBrokerEpoch {
     Kip903,
 }
 
-/// The order in which a follower applies a diverging answer with a high watermark.
+/// The order in which a follower applies the truncation and the high watermark of a diverging Fetch response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FollowerApplies {
     /// Records that it is about to truncate look committed until then. 2.7 to 3.4 (KAFKA-14704).
     HighWatermarkThenTruncate,
-    /// It truncates, and takes the high watermark from the next answer.
+    /// It truncates, and takes the high watermark from the next response.
     #[default]
     TruncateThenHighWatermark,
 }
@@ -125,14 +127,14 @@ pub enum UnderMinIsr {
     Holds,
 }
 
-/// A leader's knowledge of its followers' end offsets after it missed an epoch and is elected again.
+/// What a leader assumes about its followers' log end offsets when it is re-elected after an epoch that it never saw.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MissedEpochs {
     /// It keeps all end offsets. Another broker may have led in between, and a member of the ISR that still follows it
     /// may truncate records that count as replicated. Kafka 4.0 (`Replica.resetReplicaState`).
     Trusted,
-    /// It keeps them only in the directly following epoch, because no other broker led before that.
+    /// It keeps them only if the new epoch is the very next one, so that no other broker can have led in between.
     #[default]
     Forgotten,
 }

@@ -1,4 +1,4 @@
-//! Requests that leaders and followers answer alike: clients' reads, and the ends of epochs.
+//! Requests that both leaders and followers serve: Fetch, ListOffsets and OffsetForLeaderEpoch.
 
 use super::{
     Effect, FetchAnswer, FollowerFetch, LogView, Replica, ReplicaContext, context::diverging,
@@ -6,10 +6,10 @@ use super::{
 };
 use crate::prelude::*;
 
-/// The replica that a request asks for.
+/// Which replicas may serve a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReadFrom {
-    /// Only the leader answers.
+    /// Only the leader.
     Leader,
     /// A Fetch of version 11 or later may read from a follower (KIP-392).
     AnyReplica,
@@ -36,14 +36,14 @@ pub enum ReadPosition {
     Diverging { epoch: LeaderEpoch, end: Offset },
 }
 
-/// The limits for an answer to ListOffsets.
+/// The bounds for a ListOffsets response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct OffsetBound {
-    /// The answer for `latest`, and the limit for an offset found by timestamp.
+    /// The result for `latest`, and the limit for an offset found by timestamp.
     ///
     /// A new leader does not know it until its high watermark has reached the start of its epoch (KIP-207). Until then
-    /// the answer is OFFSET_NOT_AVAILABLE, for `latest` and for timestamps found at or above `last_fetchable`.
+    /// the response is OFFSET_NOT_AVAILABLE, for `latest` and for timestamps found at or above `last_fetchable`.
     pub latest: Result<Offset, ResponseError>,
     pub last_fetchable: Offset,
     pub leader_epoch: LeaderEpoch,
@@ -64,8 +64,8 @@ impl Replica {
         answer
     }
 
-    /// Notes the time of a follower's fetch that repeats its last one without news. Returns false if this fetch may
-    /// have another effect; then call [`Self::handle_fetch`].
+    /// Fast path for a follower's fetch that is identical to its last one: records only the time. Returns false if the
+    /// fetch needs full handling; then call [`Self::handle_fetch`].
     pub fn handle_repeated_fetch(
         &mut self,
         context: ReplicaContext<'_>,
@@ -85,7 +85,12 @@ impl Replica {
         self.leader().ok_or(ResponseError::NotLeaderOrFollower)?.check_fetch(log, fetch)
     }
 
-    /// Checks a client's fetch at `offset`.
+    /// Validates a client's fetch at `offset`.
+    ///
+    /// # Errors
+    ///
+    /// FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH if the leader epochs differ, NOT_LEADER_OR_FOLLOWER if this replica
+    /// may not serve the fetch, and OFFSET_OUT_OF_RANGE if `offset` is outside the log.
     pub fn check_read(
         &self,
         log: &dyn LogView,
@@ -113,7 +118,7 @@ impl Replica {
         Ok(ReadPosition::UpTo(bound(log, visibility)))
     }
 
-    /// Answers OffsetForLeaderEpoch: the largest epoch up to `epoch` and where it ended; `None` if unknown.
+    /// Serves OffsetForLeaderEpoch: the largest epoch up to `epoch` and where it ended; `None` if unknown.
     pub fn epoch_end(
         &self,
         log: &dyn LogView,
@@ -125,7 +130,7 @@ impl Replica {
         Ok(log.end_offset_for_epoch(epoch))
     }
 
-    /// Answers ListOffsets.
+    /// Returns the bounds within which ListOffsets may return an offset.
     pub fn offset_bound(
         &self,
         context: ReplicaContext<'_>,

@@ -1,4 +1,4 @@
-//! A leader's knowledge of one follower: `Replica` and `ReplicaState` of Kafka.
+//! The leader's view of one follower: Kafka's `Replica` and `ReplicaState`.
 
 use crate::prelude::*;
 
@@ -13,13 +13,13 @@ pub(super) struct RemoteReplica {
     /// The leader's end offset at the last fetch.
     last_fetch_leader_end: Offset,
     last_fetch: Option<Instant>,
-    /// The last time at which the follower surely had the leader's whole log; `None` is long ago.
+    /// The latest time at which the follower is known to have had the leader's whole log; `None` if never.
     last_caught_up: Option<Instant>,
-    /// The incarnation of the last fetch, -1 if the fetch had none; `None` before the first fetch.
+    /// The broker epoch of the last fetch, -1 if the fetch had none; `None` before the first fetch.
     pub broker_epoch: Option<BrokerEpoch>,
 }
 
-/// The progress that one fetch shows.
+/// The progress reported by one fetch.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Progress {
     pub at: Instant,
@@ -36,7 +36,7 @@ pub(super) enum Membership {
 }
 
 impl RemoteReplica {
-    /// Returns a replica new in the assignment: out of sync until it fetches.
+    /// Returns the state of a newly assigned replica, which is out of sync until it fetches.
     pub(crate) fn unknown() -> Self {
         RemoteReplica {
             log_start: UNKNOWN,
@@ -63,8 +63,9 @@ impl RemoteReplica {
         self.last_caught_up = since;
     }
 
-    /// Records a fetch. A follower that fetches at the leader's end has caught up. One that fetches at the end of its
-    /// last fetch's time had caught up then, even if the leader keeps writing.
+    /// Records a fetch. A follower that fetches at the leader's log end offset is caught up now. One that has reached
+    /// the leader's end offset as of its previous fetch was caught up at that time, which keeps it in sync under
+    /// constant writes.
     pub(crate) fn fetched(&mut self, progress: Progress) {
         let Progress { at, log_start, fetch_offset, leader_end, broker_epoch } = progress;
         if fetch_offset >= leader_end {
@@ -84,7 +85,7 @@ impl RemoteReplica {
         self.log_end == leader_end || self.since_caught_up(now).is_some_and(|since| since <= lag)
     }
 
-    /// Returns the time since the follower had caught up; `None` is long ago.
+    /// Returns the time since the follower was last caught up; `None` if it never was.
     pub(crate) fn since_caught_up(&self, now: Instant) -> Option<Duration> {
         self.last_caught_up.map(|then| now.since(then))
     }

@@ -16,9 +16,9 @@ pub(super) enum Role {
 
 /// One partition on one broker.
 ///
-/// - The leader epoch and the partition epoch never fall.
+/// - The leader epoch and the partition epoch never decrease.
 /// - It leads and proposes ISR changes only in an epoch whose metadata names it as leader.
-/// - At most one AlterPartition is unanswered, even after a change of role (`AlterPartitionManager`).
+/// - At most one AlterPartition is in flight, even after a change of role (`AlterPartitionManager`).
 #[derive(Debug)]
 pub struct Replica {
     config: ReplicaConfig,
@@ -26,7 +26,7 @@ pub struct Replica {
     leader_epoch: LeaderEpoch,
     partition_epoch: PartitionEpoch,
     pub(super) role: Role,
-    /// An AlterPartition of an earlier role that the controller has not answered yet.
+    /// An AlterPartition from an earlier leadership that is still in flight.
     unanswered: Option<AlterPartition>,
 }
 
@@ -63,7 +63,7 @@ impl Replica {
         }
     }
 
-    /// Returns the leader, or an error for requests that only a leader answers.
+    /// Returns the leader's state, or NOT_LEADER_OR_FOLLOWER if this replica does not lead.
     pub fn leader_mut(&mut self) -> Result<&mut Leader, ResponseError> {
         match &mut self.role {
             Role::Leader(leader) => Ok(leader),
@@ -86,7 +86,7 @@ impl Replica {
         metadata: &PartitionMetadata,
         effects: &mut Vec<Effect>,
     ) {
-        // An answer to AlterPartition may have brought a newer state already. An equal state is applied again.
+        // An AlterPartition response may already have delivered a newer state. An equal state is reapplied.
         if metadata.partition_epoch < self.partition_epoch() {
             return;
         }
@@ -157,13 +157,13 @@ impl Replica {
     }
 
     /// Returns the next request to the leader; `None` if this broker leads, waits, or has no leader. It stays the same
-    /// until an answer or new metadata changes it, so the shell must remember what it has sent.
+    /// until a response or new metadata changes it, so the shell must remember what it has sent.
     pub fn next_request(&self, context: ReplicaContext<'_>) -> Option<FollowerRequest> {
         self.follower()?.next_request(context)
     }
 
-    /// Handles the answer to a request of [`Self::next_request`], or its failure. An answer to a request that the
-    /// follower would no longer send has no effect.
+    /// Handles the response to a request from [`Self::next_request`], or its failure. A response to a request that the
+    /// follower would no longer send is ignored.
     pub fn handle_answer(
         &mut self,
         context: ReplicaContext<'_>,
@@ -177,15 +177,15 @@ impl Replica {
         }
     }
 
-    /// Handles damaged records in [`Effect::AppendFetched`]; the follower fetches them again after a backoff.
+    /// Handles corrupt records in [`Effect::AppendFetched`]; the follower fetches them again after a backoff.
     pub fn handle_append_failed(&mut self, context: ReplicaContext<'_>) {
         if let Role::Follower(follower) = &mut self.role {
             follower.back_off(context.now);
         }
     }
 
-    /// Handles the controller's answer for this partition to the last [`Effect::AlterPartition`]. The shell retries
-    /// after errors of the whole request.
+    /// Handles this partition's result of the last [`Effect::AlterPartition`]. The shell itself retries top-level
+    /// errors.
     pub fn handle_alter_partition_response(
         &mut self,
         context: ReplicaContext<'_>,
@@ -208,8 +208,8 @@ impl Replica {
         }
     }
 
-    /// Performs what is due, at any time: a leader checks for lagging ISR members, a follower may send its next
-    /// request.
+    /// Fires any timers that are due: a leader checks for lagging ISR members, and a follower ends its backoff. Safe to
+    /// call at any time.
     pub fn handle_deadline(&mut self, context: ReplicaContext<'_>, effects: &mut Vec<Effect>) {
         match &mut self.role {
             Role::Idle => {}

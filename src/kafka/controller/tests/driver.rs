@@ -1,4 +1,4 @@
-//! Plays a script to a controller and writes a transcript.
+//! Runs a script against a controller and writes a transcript.
 //!
 //! A script has one input per line; the controller's effects are indented below it: `<-` a reply, `+` a record
 //! appended, `at` a deadline. Appends are committed at once; after `hold` they wait for `commit`. Topics in scripts
@@ -94,7 +94,7 @@ impl Driver {
         Request::new(RequestToken(self.next), body)
     }
 
-    /// Gives the controller a request.
+    /// Passes a request to the controller.
     fn handle<R>(&mut self, handle: Handler<R>, body: R, effects: &mut Vec<Effect>) {
         let (now, request) = (self.now, self.request(body));
         handle(self.controller(), now, request, effects);
@@ -373,7 +373,7 @@ impl Driver {
     }
 }
 
-/// Returns the number behind a name such as `epoch=`.
+/// Returns the number after a name such as `epoch=`.
 fn number(words: &[&str], name: &str) -> Option<i64> {
     words.iter().find_map(|word| word.strip_prefix(name)).map(|value| value.parse().unwrap())
 }
@@ -484,7 +484,7 @@ fn reply(response: &ControllerResponse) -> String {
             refused(partition.error_code, None).unwrap_or_else(ok)
         }),
         R::ElectLeaders(_) | R::Reassign(_) | R::Reassignments(_) => moved(response),
-        // Real clients judge these (`tests/clients/security.rs`).
+        // These are tested with real clients (`tests/clients/security.rs`).
         R::CreateAcls(_)
         | R::DeleteAcls(_)
         | R::AlterScramCredentials(_)

@@ -11,7 +11,7 @@ mod reassigning;
 mod show;
 mod topics;
 
-// The names that several of these files need.
+// Imports shared by the test modules.
 use kafka_protocol::messages::{
     BrokerId as WireBrokerId, TopicName,
     alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},

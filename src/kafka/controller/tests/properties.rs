@@ -6,11 +6,11 @@
 //! - A fenced or stopping broker leads no partition. It is in an ISR only as the last member, without ELR or where an
 //!   unclean election is allowed.
 //! - Each change of a partition raises its partition epoch by one. Its leader epoch rises with each change of the
-//!   leader and never falls.
+//!   leader and never decreases.
 //! - A replica outside the ISR and not eligible is elected only if the topic allows it, or if it was the last leader
 //!   (`last_known_eligible`).
 //! - The log's records produce the controller's image, also after encoding and through a snapshot; broker epochs rise.
-//! - Every request is answered once, and not before its records are committed.
+//! - Every request gets exactly one response, and not before its records are committed.
 
 use super::driver::{Handler, election, more_partitions, reassignment};
 use proptest::{collection::vec, prelude::*, strategy::ValueTree as _};
@@ -108,7 +108,7 @@ struct Bench {
     /// The image that the log produces.
     image: Image,
     committed: usize,
-    /// Requests without an answer.
+    /// Requests that have no response yet.
     open: SortedSet<RequestToken>,
     lives: SortedMap<i32, u32>,
     seen: Vec<PartitionImage>,
@@ -146,7 +146,7 @@ impl Bench {
         Request::new(token, body)
     }
 
-    /// Gives the controller a request.
+    /// Passes a request to the controller.
     fn handle<R>(&mut self, handle: Handler<R>, body: R, effects: &mut Vec<Effect>) {
         let (now, request) = (self.now, self.request(body));
         handle(self.controller(), now, request, effects);
@@ -178,7 +178,7 @@ impl Bench {
             }
             Step::Beat(id, wish) => {
                 let read = self.log.len() as i64 - 1;
-                // A broker that has begun to stop keeps stopping.
+                // A broker in controlled shutdown keeps requesting it.
                 let stops = self.image.broker(BrokerId(*id));
                 let stops = stops.is_some_and(|broker| broker.in_controlled_shutdown);
                 let body = BrokerHeartbeatRequest::default()

@@ -1,4 +1,4 @@
-//! Short text of records and partitions for transcripts.
+//! Compact formatting of records and partitions for transcripts.
 
 use std::fmt::Write as _;
 

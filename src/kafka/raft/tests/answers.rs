@@ -1,4 +1,4 @@
-//! A follower's reaction to each answer to its Fetches, including answers that no correct leader gives.
+//! How a follower handles Fetch responses, including ones that no correct leader sends.
 
 use super::*;
 
@@ -24,7 +24,7 @@ impl Follower {
         Follower { quorum, log, asked: asked(&effects).expect("it fetches") }
     }
 
-    /// Returns the effects of the leader's answer.
+    /// Delivers a response from the leader, and returns the effects.
     fn hears(&mut self, high_watermark: i64, outcome: FetchOutcome) -> Vec<Effect> {
         let response = Response::Fetch(FetchResponse {
             standing: Standing { error: None, epoch: LeaderEpoch(5), leader: Some(LEADER) },

@@ -1,4 +1,4 @@
-//! A metadata log in memory, which knows the part that survives a power loss.
+//! An in-memory metadata log that tracks which part would survive a power loss.
 
 use bytes::{Buf, BufMut};
 
@@ -16,7 +16,7 @@ pub const SNAPSHOT_BYTES: u64 = 10;
 
 #[derive(Clone, Default, Debug)]
 pub struct MemoryLog {
-    /// All records from offset 0 on, including those a snapshot replaced, which only checks read.
+    /// All records from offset 0 on, including those a snapshot replaced, which only the invariant checks read.
     pub entries: Vec<Entry>,
     pub start: usize,
     pub synced: usize,

@@ -12,7 +12,7 @@ mod watcher;
 mod wire;
 mod world;
 
-// The names that several of these files need.
+// Imports shared by the test modules.
 use bytes::BytesMut;
 
 use self::{

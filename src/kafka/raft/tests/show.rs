@@ -1,4 +1,4 @@
-//! Text of requests, answers and effects for transcripts.
+//! Formats requests, responses and effects for transcripts.
 
 use super::*;
 

@@ -1,12 +1,12 @@
-//! Replicas under random loss, delay, power losses, partitions and snapshots. The invariants hold, and behaviours of
-//! earlier Kafka releases break them.
+//! Replicas under random message loss, delays, power losses, network partitions and snapshots. The invariants must hold
+//! by default, and must be violated when a historical bug is enabled.
 
 use proptest::prelude::*;
 
 use super::{watcher::Violation, world::Weather, *};
 use crate::CommitRule;
 
-/// The faults of a run besides the network's; rates are per step, in a million.
+/// The parameters and fault rates of a run. Rates are per million steps.
 #[derive(Clone, Debug)]
 struct Climate {
     voters: i32,
@@ -60,7 +60,7 @@ fn climate() -> impl Strategy<Value = Climate> {
     })
 }
 
-/// The coverage of a run, so that a search without events is noticed.
+/// Counts the events that a run covered, to detect a search that exercises nothing.
 #[derive(Clone, Copy, Default, Debug)]
 struct Met {
     steps: u64,
@@ -134,7 +134,7 @@ fn search(climate: &Climate, policies: QuorumPolicies, steps: u64) -> (World, Op
     (world, None)
 }
 
-/// Ends every fault and waits: within a minute there is a leader, and all logs are equal.
+/// Clears all faults. Within a minute there must be a leader, and all logs must be equal.
 fn heal(world: &mut World) -> Result<(), String> {
     world.weather = Weather::FINE;
     for at in 0..world.nodes.len() {
@@ -192,7 +192,7 @@ proptest! {
     }
 }
 
-/// Returns a climate with every kind of fault, for searches by seed.
+/// Returns a profile with every kind of fault enabled.
 fn rough(voters: i32, seed: u64) -> Climate {
     Climate {
         voters,
@@ -235,7 +235,7 @@ fn random_faults_reach_every_kind_of_event() {
     assert!(enough, "{sum:?}");
 }
 
-/// The random search found this climate. The watcher once took such a leader for one that has lost records.
+/// Regression test from the random search: the checker once mistook such a leader for one that had lost records.
 #[test]
 fn a_leader_that_late_votes_elect_does_no_harm() {
     let weather = Weather {
@@ -303,7 +303,7 @@ fn acknowledging_before_fsync_loses_committed_records() {
     }
 }
 
-/// Returns a climate in which leaders seldom last until their first record is replicated; logs are synced at once.
+/// Returns a profile in which leaders rarely survive until their first record is replicated. Syncs are immediate.
 fn short_reigns(seed: u64) -> Climate {
     Climate {
         weather: Weather {

@@ -1,8 +1,8 @@
-//! Transcripts: the behaviour of a few replicas in given events.
+//! Transcripts of a few replicas under scripted events.
 //!
-//! A script has one command per line. Below it stand the replicas' actions, with the time. `2: <- 1 ...` is a request
-//! or an answer of 1 that reached 2; Fetches without news are left out. A message or a sync takes 1 ms. An election
-//! timeout is 1 s plus the replica's `jitter` (0 to 100) as a percentage.
+//! A script has one command per line, followed by the replicas' timestamped actions. `2: <- 1 ...` is a request or
+//! response from 1 arriving at 2; Fetches that return nothing new are omitted. A message or a sync takes 1 ms. An
+//! election timeout is 1 s plus the replica's `jitter` (0 to 100) as a percentage.
 
 use std::{fmt::Write as _, time::Duration};
 
@@ -89,18 +89,20 @@ impl Story {
     }
 }
 
-/// True if the transcript shows the line: no Fetches, nor answers without records unless they fence an epoch.
+/// True if the line belongs in the transcript. Fetch requests do not, nor do empty responses unless they fence an
+/// epoch.
 fn tells_something(told: &str) -> bool {
     let nothing = told.contains(" 0 records hw ") && !told.contains("Fenced");
     !told.contains(" fetch epoch ") && !nothing
 }
 
-/// Plays a script to three voters, and these observers. Replica 1 has the shortest election timeout, and 3 the longest.
+/// Runs a script on three voters and `observers` observers. Replica 1 has the shortest election timeout, and 3 the
+/// longest.
 fn three(observers: i32, policies: QuorumPolicies, script: &str) -> String {
     Story::play(3, observers, policies, &format!("jitter 2 50\njitter 3 90\n{script}"))
 }
 
-/// Plays a script to three voters that have elected replica 1.
+/// Runs a script on three voters that have elected replica 1.
 fn led_by_1(script: &str) -> String {
     three(0, QuorumPolicies::default(), &format!("start 1 2 3\nrun 1100\n{script}"))
 }

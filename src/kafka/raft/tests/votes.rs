@@ -107,7 +107,7 @@ fn a_replica_is_never_in_an_earlier_epoch_than_its_log() {
     }
 }
 
-/// Replica 3 won the election in which this one voted for itself. Its next request is enough to be followed again.
+/// Replica 3 won the election in which this one voted for itself. Its next request makes this replica follow it again.
 #[test]
 fn a_candidate_that_starts_again_follows_the_winner() {
     let (mut quorum, log) = replica(key(1), Some(3), Some(1));

@@ -13,7 +13,8 @@ pub enum Violation {
     Halted { node: BrokerId, fault: Fault },
 }
 
-/// Which violations count. A policy without syncs breaks durability at once, but its test is about the consequences.
+/// Whether durability is checked. A policy without syncs violates it immediately, but its test is about the
+/// consequences.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Durability {
     Checked,
@@ -23,7 +24,7 @@ pub enum Durability {
 #[derive(Debug)]
 pub struct Watcher {
     pub committed: Vec<Entry>,
-    /// For each of them, the epoch of the node that first called it committed.
+    /// For each committed record, the epoch of the node that first reported it as committed.
     committed_in: Vec<LeaderEpoch>,
     /// How many leaders got their votes only after a later epoch had committed records.
     pub overtaken_leaders: usize,
@@ -88,7 +89,8 @@ impl Watcher {
         }
         if known.is_none() {
             self.leaders.insert(epoch, node);
-            // Raft promises a leader the commits of earlier epochs. Late votes may elect one whose epoch is over.
+            // Raft guarantees that a leader has all records committed in earlier epochs. Delayed votes may elect a
+            // leader whose epoch is already over.
             let last = self.committed_in.iter().rposition(|it| *it <= epoch).map_or(0, |at| at + 1);
             self.overtaken_leaders += usize::from(last < self.committed.len());
             if log.entries.get(..last) != Some(&self.committed[..last]) {

@@ -1,4 +1,4 @@
-//! The quorum's messages through Kafka's encoding and back, and invalid messages.
+//! Round trips of the quorum's messages through Kafka's encoding, and invalid messages.
 
 use kafka_protocol::{
     messages,

@@ -1,7 +1,7 @@
-//! Replicas on a network in memory, with a shell that needs neither disk nor clock.
+//! Replicas on an in-memory network, with a shell that needs neither disk nor clock.
 //!
-//! Everything happens at a virtual time, in one thread, decided by the world's dice. Messages are late, lost or
-//! overtake each other. Replicas lose power between any two effects, along with their unsynced data.
+//! Everything runs on one thread in virtual time, driven by a seeded generator. Messages can be delayed, lost or
+//! reordered. A replica can lose power, and its unsynced data, between any two effects.
 
 use super::*;
 use super::{
@@ -10,7 +10,7 @@ use super::{
 };
 use crate::SyncToken;
 
-/// SplitMix64: fast, and the same everywhere.
+/// SplitMix64: fast, and identical on every platform.
 #[derive(Clone, Debug)]
 pub struct Dice(pub u64);
 
@@ -27,29 +27,29 @@ impl Dice {
         ((u128::from(self.next()) * u128::from(bound)) >> 64) as u64
     }
 
-    /// True with a probability of `rate` in a million.
+    /// True with probability `rate` per million.
     pub fn hits(&mut self, rate: u32) -> bool {
         rate > 0 && self.below(1_000_000) < u64::from(rate)
     }
 }
 
-/// The faults of the network and the processes; rates are in a million.
+/// Network and process faults. Rates are per million.
 #[derive(Clone, Debug)]
 pub struct Weather {
-    /// Microseconds that most messages take.
+    /// Range of the usual message latency, in microseconds.
     pub latency: (u64, u64),
-    /// Messages that take up to three seconds.
+    /// Rate of messages that are delayed by up to three seconds.
     pub late: u32,
     pub lost: u32,
-    /// Microseconds that a sync takes.
+    /// Range of the sync latency, in microseconds.
     pub sync: (u64, u64),
     /// A replica loses power after an effect.
     pub mid_call_crash: u32,
     /// A leader loses power at its first commit, before that commit is visible elsewhere.
     pub first_commit_crash: u32,
-    /// Records in the answer to one Fetch.
+    /// Maximum number of records in a Fetch response.
     pub fetch_records: usize,
-    /// Bytes in the answer to one FetchSnapshot.
+    /// Maximum number of bytes in a FetchSnapshot response.
     pub snapshot_bytes: usize,
 }
 
@@ -348,7 +348,7 @@ impl World {
         }
     }
 
-    /// Excludes records appended after a truncation from syncs under way.
+    /// Excludes records appended after a truncation from pending syncs.
     fn forget_syncs(&mut self, node: usize, to: usize) {
         for happening in self.queue.values_mut() {
             if let Happening::Synced { at, end, .. } = happening

@@ -1,8 +1,8 @@
 //! Conversion between the quorum's messages and Kafka's: Vote 0 to 2, BeginQuorumEpoch and EndQuorumEpoch 0 to 1, Fetch
 //! up to 18, FetchSnapshot 0 to 1.
 //!
-//! Written messages are for the latest of these versions; read messages may have any. The nodes' addresses in some
-//! messages (KIP-853) are left out and ignored, because voters and their addresses are configured.
+//! Messages are encoded for the latest of these versions, and decoded from any. The nodes' addresses in some messages
+//! (KIP-853) are left out and ignored, because voters and their addresses are configured.
 
 mod requests;
 mod responses;

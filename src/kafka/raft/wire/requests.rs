@@ -1,4 +1,4 @@
-//! Requests in both directions.
+//! Conversion of requests to and from Kafka's messages.
 
 use kafka_protocol::{
     messages::{
@@ -20,7 +20,7 @@ use super::{
 };
 use crate::prelude::*;
 
-/// The reason why a well-formed message is not about the metadata log.
+/// Why a decoded message is not a valid message for the metadata partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum Unfit {
@@ -274,7 +274,7 @@ impl TryFrom<messages::FetchSnapshotRequest> for FetchSnapshotRequest {
             replica: key(request.replica_id, partition.replica_directory_id),
             epoch: LeaderEpoch(partition.current_leader_epoch),
             snapshot: OffsetAndEpoch::new(Offset(id.end_offset), LeaderEpoch(id.epoch)),
-            // A negative position is outside any snapshot, and so is this one.
+            // Map a negative position to one that is also out of range for every snapshot.
             position: u64::try_from(partition.position).unwrap_or(u64::MAX),
             max_bytes: request.max_bytes,
         })

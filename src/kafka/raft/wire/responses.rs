@@ -1,6 +1,6 @@
-//! Answers in both directions.
+//! Conversion of responses to and from Kafka's messages.
 //!
-//! An answer is written for the type of its request. A mismatch is a bug of the shell, and panics.
+//! Each `to_*` function panics if it is given the response to a different API, which would be a bug in the shell.
 
 use kafka_protocol::messages::{
     self, BrokerId as WireBroker, begin_quorum_epoch_response as begin,
@@ -38,7 +38,7 @@ fn mixed_up(response: &Response, wanted: &str) -> ! {
     panic!("{response:?} is no answer to a {wanted}")
 }
 
-/// Returns Kafka's message for the answer to Vote.
+/// Converts a Vote response to Kafka's message.
 pub fn to_vote_response(response: &Response) -> messages::VoteResponse {
     let answer = messages::VoteResponse::default();
     match response {
@@ -75,10 +75,10 @@ impl TryFrom<messages::VoteResponse> for Response {
     }
 }
 
-/// Answers with only the sender's error, epoch and leader.
+/// Conversions for the responses that carry only an error code, an epoch and a leader.
 macro_rules! answers_to_leaders {
     ($($kind:ident $words:ident $message:ident $write:ident,)+) => { $(
-        /// Returns Kafka's message for the answer to a leader.
+        /// Converts a BeginQuorumEpoch or EndQuorumEpoch response to Kafka's message.
         pub fn $write(response: &Response) -> messages::$message {
             let answer = messages::$message::default();
             match response {
@@ -120,7 +120,7 @@ answers_to_leaders! {
     EndQuorumEpoch end EndQuorumEpochResponse to_end_quorum_epoch_response,
 }
 
-/// Returns Kafka's message for the answer to Fetch.
+/// Converts a Fetch response to Kafka's message.
 pub fn to_fetch_response(response: &Response) -> messages::FetchResponse {
     let answer = messages::FetchResponse::default();
     match response {
@@ -197,7 +197,7 @@ fn position(offset: i64, epoch: i32) -> Result<OffsetAndEpoch, Unfit> {
     Ok(OffsetAndEpoch::new(Offset(offset), LeaderEpoch(epoch)))
 }
 
-/// Returns Kafka's message for the answer to FetchSnapshot.
+/// Converts a FetchSnapshot response to Kafka's message.
 pub fn to_fetch_snapshot_response(response: &Response) -> messages::FetchSnapshotResponse {
     let answer = messages::FetchSnapshotResponse::default();
     match response {

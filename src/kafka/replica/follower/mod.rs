@@ -1,4 +1,4 @@
-//! A follower of a partition: its requests to the leader, and its handling of the answers.
+//! A follower of a partition: its requests to the leader, and its handling of the responses.
 
 mod phase;
 mod state;

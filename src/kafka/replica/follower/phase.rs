@@ -11,9 +11,9 @@ pub(super) enum Phase {
     /// There is no leader.
     Leaderless,
     Fetching,
-    /// Truncating by the leader's epochs before fetching.
+    /// Using OffsetForLeaderEpoch to find the truncation point before fetching.
     AskingEpochEnd(EpochEnds),
-    /// The offset was out of the leader's range.
+    /// A fetch returned OFFSET_OUT_OF_RANGE, so the follower looks up the leader's offsets.
     AskingLatest,
     AskingEarliest,
     /// The leader has a newer epoch, so the follower waits for the metadata.

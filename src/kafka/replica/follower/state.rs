@@ -1,4 +1,4 @@
-//! A follower's state, its requests and their answers: `AbstractFetcherThread`, for one partition.
+//! The follower's state machine: `AbstractFetcherThread`, for one partition.
 
 use super::{
     super::{
@@ -19,7 +19,7 @@ pub struct FollowerRequest {
     pub question: Question,
 }
 
-/// The thing that a follower needs from its leader next.
+/// The API and arguments of a follower's next request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum Question {
@@ -33,25 +33,25 @@ pub enum Question {
     EarliestOffset,
 }
 
-/// The leader's answer to a [`Question`].
+/// The leader's response to a [`Question`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum Answer {
-    /// Answer to Fetch. Its records, perhaps none, stay with the shell.
+    /// A successful Fetch. The shell keeps the records, if there are any.
     Fetched { high_watermark: Offset, log_start: Offset },
-    /// Answer to Fetch.
+    /// A Fetch response that reports a diverging epoch.
     Diverging { epoch: LeaderEpoch, end: Offset, high_watermark: Offset },
-    /// Answer to OffsetForLeaderEpoch; `None` if the leader does not know that epoch.
+    /// An OffsetForLeaderEpoch response; `None` if the leader does not know that epoch.
     EpochEnd(Option<(LeaderEpoch, Offset)>),
-    /// Answer to ListOffsets.
+    /// A ListOffsets response.
     Offset(Offset),
 }
 
 /// A follower in one leader epoch.
 ///
-/// - Its phase is `Leaderless` exactly if the partition has no leader.
+/// - Its phase is `Leaderless` if and only if the partition has no leader.
 /// - It always fetches at the end of its log.
-/// - It appends and truncates only after answers to the request it would send now.
+/// - It appends and truncates only on a response to the request that it would send now.
 #[derive(Debug)]
 pub struct Follower {
     policy: ReplicaPolicy,
@@ -59,15 +59,16 @@ pub struct Follower {
     leader: Option<BrokerId>,
     epoch: LeaderEpoch,
     phase: Phase,
-    /// Whether Fetch requests name the last epoch.
+    /// Whether Fetch requests carry the last fetched epoch.
     divergence: DivergenceCheck,
     delayed_until: Option<Instant>,
     /// A delayed truncation: its time and the new end of the log.
     cut_later: Option<(Instant, Offset)>,
 }
 
-/// Delay of a truncation that does not happen with its answer. Kafka's fetcher first handles all partitions of a
-/// response, and then truncates (`AbstractFetcherThread.truncateOnFetchResponse`). Meanwhile clients can read.
+/// Delay of the truncation under [`FollowerApplies::HighWatermarkThenTruncate`]. Kafka's fetcher processes all
+/// partitions of a response before it truncates (`AbstractFetcherThread.truncateOnFetchResponse`), and clients can read
+/// in between.
 const TURN: Duration = Duration::from_millis(1);
 
 impl Follower {
@@ -137,7 +138,7 @@ impl Follower {
             },
             Phase::AskingEpochEnd(_) => match latest {
                 Some(latest) => Question::EpochEnd(latest),
-                // After the truncation of all records with an epoch there is nothing to ask about.
+                // Truncation has removed every epoch, so there is none to look up.
                 None => Question::Fetch { offset: log.end_offset(), last_fetched_epoch: None },
             },
             Phase::AskingLatest => Question::LatestOffset,
@@ -150,8 +151,8 @@ impl Follower {
         Some(FollowerRequest { leader: self.leader?, current_leader_epoch, question })
     }
 
-    /// Handles an answer if the follower would send its request now. Kafka compares only the fetch offset. It accepts
-    /// an answer from before an epoch change if the leader stayed the same.
+    /// Handles a response, unless its request differs from the one that the follower would send now. Kafka compares
+    /// only the fetch offset, and so accepts a response from before an epoch change if the leader stayed the same.
     pub(in super::super) fn handle_answer(
         &mut self,
         context: ReplicaContext<'_>,
@@ -178,7 +179,7 @@ impl Follower {
                 if high_watermark != log.high_watermark() {
                     effects.push(Effect::SetHighWatermark(high_watermark));
                 }
-                // An empty log begins again at the base of a batch around its start.
+                // An empty log may have restarted at the base of the batch that contains the leader's log start offset.
                 let may_fall = log.start_offset() == log.end_offset() && log_start > Offset(0);
                 if log_start > log.start_offset() || may_fall {
                     effects.push(Effect::RaiseLogStart(log_start));
@@ -193,8 +194,8 @@ impl Follower {
                         effects.push(Effect::SetHighWatermark(high_watermark));
                         self.cut_later = Some((context.now + TURN, to));
                     }
-                    // This log's records below the leader's high watermark may be wrong until the truncation. No reader
-                    // sees them meanwhile, so the truncation happens at once.
+                    // Until the truncation, local records below the leader's high watermark may be wrong. Truncate
+                    // immediately, so that no consumer can see them.
                     FollowerApplies::TruncateThenHighWatermark => {
                         effects.push(Effect::TruncateTo(to));
                     }

@@ -1,12 +1,12 @@
-//! The truncation of a follower's log for a new leader: `getOffsetTruncationState`, and its history.
+//! Where a follower truncates its log for a new leader: `getOffsetTruncationState`, and its earlier versions.
 
 use super::super::LogView;
 use crate::prelude::*;
 
-/// The fields of the OffsetForLeaderEpoch answer that a follower uses.
+/// The fields of the OffsetForLeaderEpoch response that a follower uses.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum EpochEnds {
-    /// The answer of API version 0 had no epoch.
+    /// Version 0 of the response had no epoch.
     OffsetAlone,
     EpochAndOffset,
 }
@@ -15,7 +15,7 @@ pub(super) enum EpochEnds {
 pub(super) enum Truncated {
     /// The log agrees with the leader's up to here.
     Enough(Offset),
-    /// The log must be truncated at least to here. Then the follower asks about an older epoch.
+    /// The log must be truncated at least to here. Then the follower looks up an older epoch.
     Further(Offset),
 }
 

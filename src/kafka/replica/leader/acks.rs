@@ -27,7 +27,11 @@ pub enum AcksState {
 }
 
 impl Leader {
-    /// Checks if records may be appended, and returns the epoch for them.
+    /// Checks that records may be appended, and returns the leader epoch to stamp them with.
+    ///
+    /// # Errors
+    ///
+    /// NOT_ENOUGH_REPLICAS if `acks=all` and the ISR is smaller than `min.insync.replicas`.
     pub fn check_append(
         &self,
         log: &dyn LogView,
@@ -45,7 +49,7 @@ impl Leader {
         self.maybe_increment_high_watermark(context, effects);
     }
 
-    /// Checks if all in-sync replicas have the log up to `required`, the offset behind the write's last record. Call it
+    /// Checks if all in-sync replicas have the log up to `required`, the offset after the write's last record. Call it
     /// after the append and after each move of the high watermark; the caller handles the timeout.
     pub fn check_acks(&self, log: &dyn LogView, required: Offset) -> AcksState {
         if log.high_watermark() < required {

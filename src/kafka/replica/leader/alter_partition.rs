@@ -15,8 +15,8 @@ use super::{
 use crate::prelude::*;
 
 impl Leader {
-    /// Proposes a change, unless a request is unanswered. Kafka makes the change pending even then, and withdraws it
-    /// when `AlterPartitionManager` refuses the second request. The result is the same.
+    /// Proposes a change, unless a request is in flight. Kafka marks the change as pending even then, and reverts it
+    /// when `AlterPartitionManager` rejects the second request. The result is the same.
     pub(super) fn propose(
         &mut self,
         context: ReplicaContext<'_>,
@@ -56,7 +56,7 @@ impl Leader {
     }
 
     /// Returns a member's broker epoch, or -1 if it has not fetched from this leader. If that member has restarted, the
-    /// controller removed it from the ISR, so the request fails by its partition epoch.
+    /// controller removed it from the ISR, so the request fails the partition epoch check.
     fn epoch_of(&self, context: ReplicaContext<'_>, member: BrokerId) -> BrokerEpoch {
         if member == self.broker {
             return context.brokers.own_epoch();
@@ -72,8 +72,8 @@ impl Leader {
         effects: &mut Vec<Effect>,
     ) {
         self.unanswered = None;
-        // With one request at a time this answers the pending change. Without one, newer metadata replaced the change
-        // and will show its result.
+        // Only one request is in flight at a time, so this is the response to the pending change. If none is pending,
+        // newer metadata has replaced it, and the result will arrive as metadata too.
         let Some(pending) = self.isr.pending_request().cloned() else { return };
         match response {
             Ok(altered) => self.isr_altered(context, altered, effects),
@@ -107,7 +107,7 @@ impl Leader {
         effects: &mut Vec<Effect>,
     ) {
         match error {
-            // The partition epoch was correct, but no controller made the change.
+            // The partition epoch was current, and the change was definitely not applied.
             ResponseError::OperationNotAttempted | ResponseError::IneligibleReplica => {
                 reached!("leader: withdraws an ISR change that the controller refused");
                 self.isr.withdraw();

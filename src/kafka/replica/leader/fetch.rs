@@ -1,4 +1,4 @@
-//! A follower's fetch: what it may read, and the progress that it shows.
+//! Follower fetches at the leader: validation, and tracking of the follower's progress.
 
 use super::{
     super::{
@@ -23,8 +23,8 @@ pub struct FollowerFetch {
     pub log_start: Offset,
 }
 
-/// The answer to a fetch. The high watermark is the one before the fetch, so a follower learns of a commit with its
-/// next fetch.
+/// The result of a follower's fetch. The high watermark is read before the fetch is processed, so a follower learns of
+/// a commit with its next fetch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FetchAnswer {
     pub high_watermark: Offset,
@@ -78,7 +78,7 @@ impl Leader {
         let answer = self.check_fetch(context.log, fetch)?;
         let tells = match answer.outcome {
             FetchOutcome::Records => true,
-            // The follower is about to truncate its log, so its offset does not show its progress.
+            // The follower is about to truncate its log, so its offset says nothing about its progress.
             FetchOutcome::Diverging { .. } => {
                 self.policy.diverging_fetch == DivergingFetch::CountsAsProgress
             }
@@ -89,7 +89,7 @@ impl Leader {
         Ok(answer)
     }
 
-    /// Notes the time of a fetch that equals the last one. Returns false if the fetch may have another effect.
+    /// Fast path for a fetch identical to the last one: records only its time. Returns false if it needs full handling.
     pub(in super::super) fn handle_repeated_fetch(
         &mut self,
         context: ReplicaContext<'_>,
@@ -110,7 +110,7 @@ impl Leader {
 
     fn incarnation(&self, fetch: &FollowerFetch) -> BrokerEpoch {
         match self.policy.fetch_broker_epoch {
-            // -1 matches any incarnation, here and at the controller.
+            // -1 matches any broker epoch, here and at the controller.
             FetchBrokerEpoch::Off => BrokerEpoch(-1),
             FetchBrokerEpoch::Kip903 => fetch.broker_epoch,
         }
@@ -128,7 +128,7 @@ impl Leader {
         let is_newer = alive.is_some_and(|broker| broker.epoch > broker_epoch);
         if broker_epoch != BrokerEpoch(-1) && is_newer {
             reached!("leader: refuses a fetch of a follower's earlier process");
-            // The fetch is from an earlier incarnation.
+            // The fetch has a stale broker epoch: it was sent before the follower restarted.
             return Err(ResponseError::NotLeaderOrFollower);
         }
         let remote = self.remotes.get_mut(&fetch.follower).expect("a fetch was checked");

@@ -1,4 +1,4 @@
-//! The high watermark, and the low watermark up to which all replicas have deleted.
+//! The high watermark, and the low watermark: the offset below which all replicas have deleted their records.
 
 use super::{
     super::{

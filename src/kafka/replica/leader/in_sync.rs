@@ -40,8 +40,8 @@ impl Leader {
         remote.log_end >= gate
     }
 
-    /// True if the controller would accept the replica (KIP-841, KIP-903): the broker is active, in the incarnation
-    /// that fetched.
+    /// True if the controller would accept the replica (KIP-841, KIP-903): the broker is active, and its broker epoch
+    /// matches that of its last fetch.
     pub(super) fn is_eligible(
         &self,
         context: ReplicaContext<'_>,

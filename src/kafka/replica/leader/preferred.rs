@@ -1,4 +1,4 @@
-//! Reads from a follower near the consumer (KIP-392): the leader's choice of that follower.
+//! Fetch from follower (KIP-392): the leader's choice of a preferred read replica.
 
 use std::cmp::Reverse;
 
@@ -28,7 +28,7 @@ impl Leader {
         });
         let chosen = near.max_by_key(|(broker, remote)| {
             let since = remote.since_caught_up(context.now);
-            // `None` is the longest lag.
+            // A replica that has never caught up ranks last.
             (remote.log_end, since.is_some(), Reverse(since), **broker)
         });
         chosen.map(|(broker, _)| *broker)

@@ -1,4 +1,4 @@
-//! A leader's state, and its start: `Partition.makeLeader`.
+//! The leader's state, and becoming leader (`Partition.makeLeader`).
 
 use retrial_types::SortedMap;
 
@@ -13,8 +13,8 @@ use crate::prelude::*;
 /// The leader of one partition, for as long as it leads without interruption, in one or more epochs.
 ///
 /// - `remotes` are the assigned replicas except this broker.
-/// - A pending change of the ISR is for the present leader epoch and partition epoch.
-/// - The high watermark it sets never falls.
+/// - A pending change of the ISR is for the current leader epoch and partition epoch.
+/// - The high watermark it sets never decreases.
 #[derive(Debug)]
 pub struct Leader {
     pub(super) broker: BrokerId,
@@ -29,9 +29,9 @@ pub struct Leader {
     /// Number of assigned replicas, without those that a reassignment adds.
     replication_factor: usize,
     pub(super) next_isr_check: Instant,
-    /// The request without an answer; it blocks further AlterPartition requests.
+    /// The AlterPartition request in flight, which blocks further ones.
     pub(super) unanswered: Option<AlterPartition>,
-    /// The log's high watermark when this leader last looked at it.
+    /// The high watermark at the last check, to assert that it never decreases.
     pub(super) seen_high_watermark: Offset,
 }
 
@@ -155,7 +155,7 @@ impl Leader {
         !self.isr.is_pending() && self.isr.members().contains(&follower)
     }
 
-    /// Returns the ISR with the follower proposed to join.
+    /// Returns the maximal ISR: the confirmed ISR plus any follower proposed to join (KIP-497).
     pub fn maximal_isr(&self) -> SortedSet<BrokerId> {
         self.isr.maximal()
     }

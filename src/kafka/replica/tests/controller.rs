@@ -168,7 +168,7 @@ impl Controller {
         self.write(|image| image.partition.replicas = replicas);
     }
 
-    /// Answers AlterPartition (`ReplicationControlManager.alterPartition`). `None` is STALE_BROKER_EPOCH for the whole
+    /// Handles AlterPartition (`ReplicationControlManager.alterPartition`). `None` is STALE_BROKER_EPOCH for the whole
     /// request.
     pub fn alter(
         &mut self,

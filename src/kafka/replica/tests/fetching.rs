@@ -1,4 +1,4 @@
-//! A follower's requests, and its handling of the answers.
+//! A follower's requests, and its handling of the responses.
 
 use super::{script::play, *};
 
@@ -155,8 +155,8 @@ fn a_follower_below_the_leaders_log_start_truncates_fully() {
     "#]]);
 }
 
-/// The leader wrote more records before it was asked for its end. The logs diverge, because before fetches named epochs
-/// nothing showed that to the follower.
+/// The leader wrote more records before the follower looked up its end offset. The logs diverge, and without an epoch
+/// in the fetch the follower cannot detect it.
 #[test]
 fn a_follower_in_range_again_goes_on() {
     World::new(truncating(Truncation::HighWatermark)).after_an_unclean_election().plays(expect![[

@@ -1,5 +1,5 @@
-//! Behaviour of earlier Kafka releases: each schedule breaks a rule under the old policy and none under the present
-//! one. The present one also makes the logs equal again. Numbers refer to `scenarios/historical`.
+//! Historical bugs of replication. Each schedule violates an invariant under the old policy and none under the current
+//! one, where the logs also converge. Numbers refer to `scenarios/historical`.
 
 use super::*;
 use crate::{
@@ -10,7 +10,8 @@ use crate::{
 const LACKS: &str = "may lead and lacks what was committed";
 const OTHER: &str = "below its high watermark is not what was committed";
 
-/// Checks that the schedule first breaks this rule under the old policy, and none under the new one.
+/// Checks that the schedule's first violation under the old policy is `breach`, and that there is none under the new
+/// one.
 #[track_caller]
 fn only_under(old: Setup, new: Setup, schedule: &str, breach: &str) {
     let broken = run(old, schedule).violations;
@@ -218,7 +219,7 @@ fn a_high_watermark_over_the_old_isr_alone_loses_records() {
     only_under_policy(policy, schedule, LACKS);
 }
 
-/// A variant of 9 (KAFKA-12686): the leader mistakes the answer to the shrink for the answer to the expansion.
+/// A variant of 9 (KAFKA-12686): the leader mistakes the response to the shrink for the response to the expansion.
 #[test]
 fn an_answer_to_an_older_request_shrinks_the_isr() {
     let alter_response_match = AlterResponseMatch::Loose;

@@ -266,7 +266,7 @@ fn alter_partition_is_retried_after_a_retriable_error() {
     "#]]);
 }
 
-/// b2 fetches while the controller has not answered the request that b0 gave up.
+/// b2 fetches while a request that b0 has abandoned is still in flight.
 #[test]
 fn one_request_at_a_time_even_when_metadata_overtakes_it() {
     cluster().with_b2_about_to_rejoin().plays(expect![[r#"
@@ -378,8 +378,8 @@ fn a_write_waits_until_enough_are_in_sync_again() {
     "#]]);
 }
 
-/// The simulation found it: b0 waits for an answer, and receives metadata that it knew from the answer before. b2 must
-/// still count, however long it lags, because the controller may have added it to the ISR.
+/// Found by the simulation: while b0 waits for a response, it receives metadata that it already knew from the previous
+/// response. b2 must still count, however long it lags, because the controller may have added it to the ISR.
 #[test]
 fn metadata_known_already_withdraws_nothing() {
     cluster().plays(expect![[r#"

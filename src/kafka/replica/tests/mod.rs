@@ -1,4 +1,4 @@
-//! Tests of replication: three brokers and a controller in memory. Their inputs are texts (transcripts and historical
+//! Tests of replication, with three brokers and a controller in memory. Inputs are scripted (transcripts and historical
 //! schedules) or random.
 
 mod controller;
@@ -14,7 +14,7 @@ mod show;
 mod simulation;
 mod world;
 
-// The names that several of these files need.
+// Imports shared by the test modules.
 use retrial_transcript::{Player, expect};
 
 use self::{

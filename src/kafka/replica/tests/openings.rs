@@ -1,4 +1,4 @@
-//! The beginnings that several transcripts share. Each test checks its own again.
+//! Preambles shared by several transcripts. Every test that uses one also checks it.
 
 use super::*;
 
@@ -53,7 +53,7 @@ impl World {
         "#]])
     }
 
-    /// b2 was fenced for a while, and the leader asks for an ISR with it.
+    /// b2 was fenced for a while, and the leader has proposed adding it back to the ISR.
     pub fn with_b2_about_to_rejoin(self) -> Self {
         self.plays(expect![[r#"
             fence b2

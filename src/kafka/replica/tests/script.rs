@@ -1,8 +1,8 @@
-//! Plays a script to the world and writes a transcript.
+//! Runs a script against the test cluster and writes a transcript.
 //!
-//! A script has one input per line, and its effects follow indented. `ask b1` lets b1 send its request, which stays on
-//! the way. `fetch b1` also delivers the request and its answer. `take b1` delivers b1's oldest request, `give b1` the
-//! oldest answer to it.
+//! A script has one input per line, followed by its indented effects. `ask b1` makes b1 send its request, which stays
+//! in flight. `fetch b1` also delivers the request and its response. `take b1` delivers b1's oldest request, and `give
+//! b1` the oldest response to b1.
 
 use retrial_transcript::{Input, error_named};
 
@@ -13,7 +13,7 @@ pub fn cluster() -> World {
 }
 
 impl Player for World {
-    /// A rule that the input breaks is an effect too.
+    /// Invariant violations appear in the transcript as effects.
     fn play(&mut self, input: &Input<'_>) -> Vec<String> {
         let known = self.violations.len();
         carry_out(self, input);
@@ -22,7 +22,7 @@ impl Player for World {
     }
 }
 
-/// Plays a script of inputs only, and returns the world with its violations.
+/// Runs a script of inputs only, and returns the world with its violations.
 pub fn run(setup: Setup, script: &str) -> World {
     let mut world = World::new(setup);
     script.lines().for_each(|line| play(&mut world, line));
@@ -119,7 +119,7 @@ fn fetch(world: &mut World, name: &str) {
     }
 }
 
-/// Delivers the answer to the last delivered message, if there is one.
+/// Delivers the response to the last delivered message, if there is one.
 fn give_last(world: &mut World) {
     if matches!(world.net.last(), Some(Message { body: Body::Answer { .. }, .. })) {
         let at = world.net.len() - 1;
@@ -148,7 +148,7 @@ fn arrive(world: &mut World, at: usize) {
     world.deliver(at);
 }
 
-/// Replaces the controller's answer by this error; the controller made no change.
+/// Replaces the controller's response with this error. The change is not applied.
 fn alter_fails(world: &mut World, error: &str) {
     let at = world.net.iter().position(|message| matches!(message.body, Body::Alter { .. }));
     let mut message = world.net.remove(at.expect("an AlterPartition on the way"));
@@ -159,7 +159,7 @@ fn alter_fails(world: &mut World, error: &str) {
     arrive(world, at);
 }
 
-/// Reads `stable 3`: the reader is `read_committed`, and that is the last stable offset.
+/// Parses `stable 3`: the reader is `read_committed`, and that is the last stable offset.
 fn visibility(options: &[&str]) -> Visibility {
     match options.iter().position(|option| *option == "stable") {
         Some(at) => Visibility::LastStable(Offset(options[at + 1].parse().unwrap())),

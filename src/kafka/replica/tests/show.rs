@@ -1,4 +1,4 @@
-//! Names in transcripts.
+//! Formatting for transcripts.
 
 use retrial_events::ReplicaChange;
 

@@ -13,7 +13,7 @@ enum Step {
     /// A write to any broker that leads.
     ProduceSomewhere(RequiredAcks),
     Send(usize),
-    /// The request and the answer of one follower arrive at once.
+    /// One follower's request and its response are delivered immediately.
     Fetch(usize),
     Deliver(prop::sample::Index),
     Drop(prop::sample::Index),
@@ -240,7 +240,7 @@ fn fetch(world: &mut World, id: usize) {
     }
 }
 
-/// Drops a message, unless it is to or from the controller, because those are repeated until they are answered.
+/// Drops a message, unless it is to or from the controller, because those are retried until they succeed.
 fn drop_message(world: &mut World, which: prop::sample::Index) {
     let at = which.index(world.net.len());
     if matches!(world.net[at].body, Body::Ask { .. } | Body::Answer { .. }) {
@@ -303,7 +303,7 @@ fn walks() -> impl Iterator<Item = Vec<Step>> {
     std::iter::from_fn(move || Some(walk().new_tree(&mut runner).unwrap().current()))
 }
 
-/// Returns the number of walks, up to `most`, before one breaks a rule.
+/// Returns the number of walks, up to `most`, before one violates an invariant.
 fn walks_to_violation(setup: Setup, most: usize) -> Option<usize> {
     walks().take(most).position(|steps| walked(setup, &steps).verdict().is_err())
 }

@@ -1,6 +1,6 @@
 //! Three brokers with logs in memory, a controller, and messages that the test delivers.
 //!
-//! After every effect the world compares the visible records with those ever committed, and adds each breach to
+//! After every effect the world compares the visible records with those ever committed, and adds each mismatch to
 //! `violations`.
 
 use indexmap::IndexSet;
@@ -27,7 +27,7 @@ pub enum Body {
 pub struct Message {
     pub from: Option<BrokerId>,
     pub to: Option<BrokerId>,
-    /// The process of the receiving broker that may take the message, if it answers a waiting request.
+    /// For a response: the incarnation of the broker that sent the request, which alone may receive it.
     life: Option<u32>,
     pub body: Body,
 }
@@ -46,7 +46,7 @@ pub struct Node {
     pub synced: Offset,
     /// Set if it lost records and the controller does not know that yet.
     lost: Option<Returning>,
-    /// Writes with `acks=all`: the offset behind them, and their record.
+    /// Pending writes with `acks=all`: the offset after each, and its record.
     waiting: Vec<(Offset, u32)>,
 }
 
@@ -238,7 +238,7 @@ impl World {
         }
     }
 
-    /// Answers the writes that wait for all in-sync replicas.
+    /// Completes the writes that wait for all in-sync replicas.
     fn acknowledge(&mut self, id: usize) {
         let node = &mut self.nodes[id];
         let Some(leader) = node.replica.as_ref().and_then(Replica::leader) else { return };
@@ -325,7 +325,7 @@ impl World {
         }
     }
 
-    /// Writes a record; fails if the leader refuses it.
+    /// Writes a record; fails if the leader rejects it.
     pub fn produce(&mut self, id: usize, acks: RequiredAcks) -> Result<u32, ResponseError> {
         let record = self.next_record;
         let node = &mut self.nodes[id];
@@ -546,7 +546,7 @@ impl World {
     }
 }
 
-/// Checks that a repeated fetch has no effect beyond its note.
+/// Checks that full handling of a repeated fetch changes no more than the fast path does.
 fn handle_fetch(
     replica: &mut Replica,
     context: ReplicaContext<'_>,
