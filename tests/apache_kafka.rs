@@ -1,4 +1,4 @@
-//! Apache Kafka itself on the machines of a trial. Its lessons and their causes have to be those of this project's brokers.
+//! Runs Apache Kafka itself in a trial. The lessons must have the same verdicts and causes as with Retrial's broker.
 
 use std::path::Path;
 
@@ -13,15 +13,15 @@ use crate::clients::environment::require;
 
 const RELEASE: &str = "4.4.0";
 
-/// Files of `scenarios/lessons`, each with what it needs of Kafka. They run without their variants.
+/// Files in `scenarios/lessons`, each annotated with the Kafka features that it exercises. Their variants are not run.
 const LESSONS: [&str; 5] = [
     // Groups, and the order of partitions.
     "04-order-holds-in-a-partition",
     // Retention, offsets that are out of range, and a program that stops and starts.
     "06-retention",
-    // A leader that is killed, an election, and a log that is cut.
+    // A leader kill, an election and a log truncation.
     "20-acks-1-leader-loss",
-    // Power that is lost before a sync.
+    // A power loss before a sync.
     "26-power-cut",
     // The locks of a share group.
     "31-a-queue",
@@ -60,7 +60,7 @@ fn apache_kafka_repeats_itself() {
     assert_eq!(difference(&run(LESSONS[0]), &run(LESSONS[0])), None);
 }
 
-/// Events that are read from messages and syncs. The step of each has to fire.
+/// Events that are inferred from Kafka's network traffic and syncs. A step triggered by each of them must fire.
 const EVENTS: [&str; 10] = [
     "ready",
     "voted",

@@ -1,8 +1,8 @@
-//! A cleaning of a log, interrupted by a power loss at every one of its points, on the simulated disk.
+//! Crash consistency of log compaction: a power loss at every point of a cleaning, on the simulated disk.
 //!
-//! Every sync takes a millisecond, and nothing else takes time. So power losses in the middle of each millisecond cover
-//! every state of the disk, and the seed decides what survives. The log must then be complete, as it was between two
-//! swaps.
+//! Every sync takes one millisecond and nothing else takes any time, so a power loss in the middle of each millisecond
+//! covers every state of the disk; the seed decides what survives. The recovered log must match its state between two
+//! segment swaps.
 
 #![allow(clippy::unwrap_used)] // The whole file is a test.
 
@@ -31,7 +31,7 @@ enum Loss {
     Power,
 }
 
-/// When the machine stops: during the cleaning's sync of this number, and then during the recovery's.
+/// The crash points: the index of a sync during the cleaning, and of one during the following recovery.
 #[derive(Clone, Copy, Debug)]
 struct Trial {
     seed: u64,
@@ -155,7 +155,7 @@ async fn first_life(env: Env, ledger: Shared) {
 /// A later process: it records the content of the log.
 async fn later_life(env: Env, ledger: Shared) {
     ledger.lock().begun = true;
-    // With such an old recovery point every batch is checked.
+    // A recovery point of 0 makes recovery validate every batch.
     let mut log = open(&env, Offset(0)).await;
     let found = contents(&log);
     let names = env.disk.list(DIR).unwrap();
@@ -184,7 +184,7 @@ async fn end(world: &World, loss: Loss, ledger: &Shared, during: u32) {
     }
 }
 
-/// Runs the cleaning with the losses of `trial`, or to its end without one.
+/// Runs the cleaning with the crashes in `trial`, or to completion without one.
 fn run(seed: u64, trial: Option<Trial>) -> Ledger {
     let ledger = Shared::default();
     let outside = ledger.clone();

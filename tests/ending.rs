@@ -16,7 +16,7 @@ fn run(mode: &str, pause: u32, changes: &[&str]) -> Trial {
     run_with("", mode, pause, changes)
 }
 
-/// The same with further tables in the scenario.
+/// As [`run`], with extra tables in the scenario.
 fn run_with(tables: &str, mode: &str, pause: u32, changes: &[&str]) -> Trial {
     let python = python();
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/programs");

@@ -1,4 +1,4 @@
-//! The programs of `examples/`, which show what each client's users get wrong. Each runs as its README says.
+//! The programs in `examples/`, which show common bugs of each client's users. Each is run as its README describes.
 
 use std::{
     env, fs, io,
@@ -8,13 +8,13 @@ use std::{
 
 use crate::clients::environment::{prepared, require, run, which};
 
-/// Each example is a folder, and a command that prepares it.
+/// An example: its directory, and the command that builds it.
 struct Example {
     folder: String,
     command: String,
 }
 
-/// Reads the first table of the README. The folder is in its first column, and the command in its last one.
+/// Parses the README's first table, which has the directory in its first column and the command in its last.
 fn examples(home: &Path) -> Vec<Example> {
     let readme = fs::read_to_string(home.join("README.md")).unwrap();
     let is_row = |line: &&str| line.starts_with("| `");
@@ -28,7 +28,7 @@ fn examples(home: &Path) -> Vec<Example> {
     examples.collect()
 }
 
-/// Returns all files of a folder, except those that its command made.
+/// Collects a directory's files, except for build output.
 fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
     let mut entries: Vec<_> =
         fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
@@ -63,7 +63,7 @@ fn copy(home: &Path, files: &[&Path], directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Copies an example into the target directory, and prepares it there. Another scenario needs no new preparation.
+/// Copies an example into the target directory and builds it there. Changing only a scenario does not rebuild it.
 fn prepare(home: &Path, example: &Example) -> Result<PathBuf, String> {
     let home = home.join(&example.folder);
     let mut files = Vec::new();
@@ -98,10 +98,11 @@ fn the_readme_lists_every_folder_of_examples() {
     assert_eq!(listed, folders);
 }
 
-/// Runs the scenarios of a prepared folder. The error has all that `retrial` printed.
+/// Runs the scenarios of a built example. The error holds the full output of `retrial`.
 ///
-/// A seed takes other turns with another runtime or library, so the first few may miss a bug that is expected only on some
-/// seeds. More seeds decide then. They include the first ones, so an expectation for every seed fails again.
+/// The same seed gives a different schedule with another runtime or library version, so the first few seeds may miss a
+/// bug that only some seeds are expected to hit. A failure is therefore retried with more seeds. These include the
+/// first ones, so an expectation that must hold for every seed fails again.
 fn run_scenarios(directory: &Path, seeds: &str) -> Result<(), String> {
     run_seeds(directory, seeds).or_else(|_| run_seeds(directory, "1..=20"))
 }

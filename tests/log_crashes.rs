@@ -1,4 +1,4 @@
-//! A partition's log through kills and power losses, on the simulated disk.
+//! Crash consistency of a partition's log under kills and power losses, on the simulated disk.
 //!
 //! A writer appends batches of idempotent producers and sometimes flushes, until its machine is killed or loses power
 //! at a random moment. Then the machine starts again and opens the log. The expected content is recorded outside of the
@@ -153,7 +153,7 @@ fn contents(log: &Log) -> Vec<Vec<u8>> {
     values
 }
 
-/// Compares the log with the ledger, and removes from the ledger what a power loss destroyed.
+/// Compares the log with the expected contents, and removes from those whatever a power loss destroyed.
 fn check(log: &mut Log, recovery: Recovery, last_end: Option<End>, ledger: &Shared) {
     let mut known = ledger.lock();
     let found = contents(log);
@@ -297,7 +297,7 @@ proptest! {
     }
 }
 
-/// Checks that the property above tests real damage.
+/// Checks that the property test above really produces torn log tails.
 #[test]
 fn power_losses_tear_tails() {
     let trial = |seed| Trial {

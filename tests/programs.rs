@@ -37,7 +37,7 @@ fn run_with(more: &str, overrides: &[&str], seed: u64) -> Trial {
     run_trial(&scenario.unwrap_or_else(|problems| panic!("\n{problems}")).plan, None, seed)
 }
 
-/// Returns what the program printed, what the service was asked for, and how the program ended.
+/// Returns the program's output, the calls to the service, and how the program exited.
 fn told(trial: &Trial) -> Vec<String> {
     let events = trial.history.events.iter();
     let told = events.filter_map(|event| match event.kind.program() {
@@ -62,7 +62,7 @@ fn a_program_lives_in_virtual_time_and_repeats_itself() {
     let charged = |number| format!("charged {number} 201");
     let called = || "POST /charges, done".to_owned();
     assert_eq!(calls, [called(), charged(0), called(), charged(1), called(), charged(2)]);
-    // Three times 50 s of sleep, and one for the answer.
+    // Three sleeps of 50 s, each with 1 s for the response.
     assert!(after.starts_with("after 153 s, with "), "{after}");
     assert!(end.starts_with("the program ended with exit code 3"), "{end}");
     assert_eq!(difference(&trial, &run(&[], 1)), None);
@@ -169,7 +169,7 @@ fn a_jvm_can_write_temporary_files_and_their_path_is_not_recorded() {
     assert_eq!(told(&trial), ["created"]);
 }
 
-/// Starts a server that takes a third of a real second to answer a line in capitals, and returns its port.
+/// Starts a server that echoes a line in upper case after a third of a real second, and returns its port.
 #[allow(clippy::disallowed_methods, reason = "a real server")]
 fn slow_server() -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -234,7 +234,7 @@ fn wait_until(what: &str, is_so: impl Fn() -> bool) {
 #[ignore = "needs Linux 5.19 and ptrace"]
 fn no_process_of_a_program_outlives_a_killed_run() {
     for (number, time) in ["run.real-time=false", "run.real-time=true"].into_iter().enumerate() {
-        // The child waits in a call that is not held, so nothing tells it of the end.
+        // The child blocks in a system call that is not intercepted, so it never learns that the run has ended.
         let pipe = format!("pipe-{}-{number}", std::process::id());
         let program =
             format!("producers.shop.program=['sh', '-c', 'mkfifo {pipe}; cat {pipe}; :']");

@@ -18,7 +18,7 @@ const FIRST_SEEDS: u64 = 5;
 /// The first tier promises at least this many trials with an injected fault.
 const MIN_FAULT_SCENARIOS: usize = 3_000;
 
-/// Collects all scenario files below a folder, sorted.
+/// Collects all scenario files below a directory, sorted.
 fn files(folder: &Path, found: &mut Vec<PathBuf>) {
     let mut entries: Vec<_> = folder.read_dir().unwrap().map(|it| it.unwrap().path()).collect();
     entries.sort();
@@ -40,7 +40,8 @@ const WINNING: [&str; 5] = [
     "groups.billing.app.loop=[\"poll\", \"process\", \"commit\"]",
 ];
 
-/// So many seeds of the game run here, because all of them take a minute. With a change too few, one of the first fails.
+/// How many of the game's seeds are run here; all of them would take a minute. With any one change missing, one of the
+/// first seeds fails.
 const SEEDS_TO_WIN: u64 = 100;
 const SEEDS_TO_LOSE: u64 = 12;
 
@@ -164,7 +165,7 @@ fn the_game_is_lost_at_first_and_won_with_five_changes_and_no_fewer() {
     for left_out in 0..WINNING.len() {
         let mut changes = WINNING.to_vec();
         let change = changes.remove(left_out);
-        // Kafka's client refuses idempotence without acks=all.
+        // Kafka's client rejects idempotence without acks=all.
         if change != "producers.shop.config.acks=all" {
             assert!(!played(&changes, SEEDS_TO_LOSE).passed(), "won without {change}");
         }

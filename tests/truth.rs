@@ -4,7 +4,7 @@ use std::{path::Path, process::Command};
 
 use crate::clients::environment::{require, run};
 
-/// Returns the command that runs the benchmark in a work folder.
+/// Returns the command that runs the benchmark in a working directory.
 fn benchmark(work: &Path) -> Command {
     let mut command = Command::new("python3");
     command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("sims/truth/bench.py"));

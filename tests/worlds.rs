@@ -1,5 +1,5 @@
-//! The real world and a simulated one, for tests of any type. The compiler takes a while for a runtime, so it gets one
-//! type of test only.
+//! Runs a test body in the real environment or in a simulated one. The bodies are boxed, so that each runtime is
+//! monomorphised only once.
 
 use std::{pin::Pin, sync::Arc};
 
@@ -30,8 +30,8 @@ fn run(open_files: usize, body: Body<'_>) {
     });
 }
 
-/// Runs `body` in a simulated world. Each world gets its own thread, because the order of hash maps depends on a
-/// thread's history.
+/// Runs `body` in a simulated world. Each world gets its own thread, because hash map iteration order depends on
+/// thread-local state.
 pub fn in_a_world<T, F>(body: impl FnOnce(World) -> F + Send) -> T
 where
     T: Send,

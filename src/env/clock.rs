@@ -8,15 +8,15 @@ use std::{fmt, time::Duration};
 
 use super::BoxFuture;
 
-/// Nanoseconds on a node's monotonic clock. Comparable only within one world, never stored on disk.
+/// Nanoseconds on a node's monotonic clock. Only comparable within one run, so it must never be persisted.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct Instant(u64);
 
 impl Instant {
-    /// A deadline that never comes.
+    /// A deadline that never expires.
     pub const FAR_FUTURE: Instant = Instant(u64::MAX);
 
-    /// Returns the instant so many nanoseconds after the clock's origin.
+    /// Returns the instant `nanos` nanoseconds after the clock's origin.
     pub const fn from_nanos(nanos: u64) -> Self {
         Instant(nanos)
     }
@@ -35,7 +35,7 @@ impl Instant {
 impl Add<Duration> for Instant {
     type Output = Instant;
 
-    /// Saturates at [`Instant::FAR_FUTURE`], so that a timeout of `Long.MAX_VALUE` ms never ends.
+    /// Saturates at [`Instant::FAR_FUTURE`], so that a timeout of `Long.MAX_VALUE` ms never expires.
     fn add(self, duration: Duration) -> Instant {
         let nanos = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
         Instant(self.0.saturating_add(nanos))
@@ -51,7 +51,7 @@ impl Sub for Instant {
 }
 
 impl fmt::Display for Instant {
-    /// Writes seconds with millisecond precision: `3.074s`.
+    /// Formats as seconds with millisecond precision: `3.074s`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{:03}s", self.0 / 1_000_000_000, self.0 / 1_000_000 % 1000)
     }
@@ -61,7 +61,7 @@ impl fmt::Display for Instant {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct WallTime(pub i64);
 
-/// The time of one machine: monotonic for timers, and the wall clock for timestamps.
+/// A machine's clocks: `CLOCK_MONOTONIC` for timers and `CLOCK_REALTIME` for timestamps.
 pub trait Clock: Send + Sync {
     /// Returns the monotonic time, which never goes back.
     fn now(&self) -> Instant;
@@ -69,7 +69,7 @@ pub trait Clock: Send + Sync {
     /// Returns the wall time, which may jump in either direction.
     fn wall_time(&self) -> WallTime;
 
-    /// Completes at `deadline`, at once if it has passed, never for [`Instant::FAR_FUTURE`].
-    /// Dropping the future cancels the timer.
+    /// Completes at `deadline`: immediately if it has passed, and never for [`Instant::FAR_FUTURE`]. Dropping the
+    /// future cancels the timer.
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()>;
 }

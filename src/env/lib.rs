@@ -1,9 +1,22 @@
-//! The seam: all that a node may use of the outside world.
+//! The interface between a node and its environment: clock, network, disk, tasks and randomness.
 //!
-//! `kafka/` uses these five parts and nothing else. So the same broker and clients run in the simulated world (`sim/`)
-//! and in the real one (`env/real`), compiled once. The traits are used as `dyn`, which costs 2 % per request compared
-//! to type parameters, but keeps signatures readable. Below `Node::start` each type takes only the parts it needs, so a
-//! signature shows which part of the world it uses.
+//! Code under `kafka/` does all of its I/O through these five parts. This is what makes deterministic simulation
+//! possible: the same compiled broker and clients run on the simulator (`retrial-sim`) and on the operating system
+//! (`retrial-real`).
+//!
+//! | module | contents |
+//! |---|---|
+//! | `clock` | [`Clock`], with monotonic [`Instant`] and [`WallTime`] |
+//! | `network` | [`Network`]: byte streams with TCP semantics |
+//! | `disk` | [`Disk`] and [`File`], with their crash guarantees |
+//! | `tasks` | [`Tasks`]: spawning, and offloading CPU-bound work |
+//! | `rng` | [`Rng`]: named, independent random streams derived from one seed |
+//! | `lock` | [`Lock`]: a mutex without poisoning |
+//! | `memory_disk` | [`MemoryDisk`]: a fault-free disk for unit tests |
+//!
+//! The traits are used as `dyn`. That costs 2 % per request compared with generics, but keeps signatures readable.
+//! Below `Node::start`, each type takes only the parts that it needs, so its signature shows which kinds of I/O it
+//! does.
 
 #[cfg(not(madsim))]
 compile_error!(
@@ -33,9 +46,10 @@ pub use tasks::Tasks;
 /// A boxed future that may move between threads, for async methods of `dyn` traits.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// One node's view of the world; cheap to clone.
+/// One node's environment. Cheap to clone.
 ///
-/// `sim` creates one per node (with its own clock skew, disk and random streams), `retrial_real` one per process.
+/// The simulator creates one per node, each with its own clock skew, disk and random streams; `retrial_real` creates
+/// one per process.
 #[derive(Clone)]
 #[allow(missing_docs)]
 pub struct Env {

@@ -1,26 +1,26 @@
-//! A mutex whose poison is ignored.
+//! A mutex that ignores poisoning.
 //!
-//! After a panic a node ends: a trial only drops its futures, and `serve` ends its process. A poisoned lock must not cause
-//! a second panic then.
+//! A panic terminates the node: a trial drops the node's futures, and `serve` exits. A poisoned lock must not cause a
+//! second panic during that teardown.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// A value for one task at a time.
+/// A [`Mutex`] whose `lock` cannot fail.
 #[derive(Default, Debug)]
 pub struct Lock<T>(Mutex<T>);
 
 impl<T> Lock<T> {
-    /// Makes a lock around the value.
+    /// Creates an unlocked mutex.
     pub const fn new(value: T) -> Self {
         Lock(Mutex::new(value))
     }
 
-    /// Locks the value until the returned guard is dropped. Other threads wait meanwhile, so drop it before an `.await`.
+    /// Acquires the lock. This blocks the thread, so do not hold the guard across an `.await`.
     pub fn lock(&self) -> MutexGuard<'_, T> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Removes the lock and returns the value.
+    /// Consumes the lock and returns the value.
     pub fn into_inner(self) -> T {
         self.0.into_inner().unwrap_or_else(PoisonError::into_inner)
     }

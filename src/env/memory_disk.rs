@@ -1,4 +1,4 @@
-//! A disk in memory without faults or delays, whose files a test may damage.
+//! An in-memory disk for unit tests. It has no latency and survives no crash; tests can corrupt its files directly.
 
 use std::{collections::BTreeMap, io, sync::Arc};
 
@@ -6,12 +6,12 @@ use crate::{BoxFuture, Disk, File, Lock, OpenMode, Space};
 
 type Bytes = Arc<Lock<Vec<u8>>>;
 
-/// A disk's files by path, and the paths of its directories.
+/// An in-memory [`Disk`]: file contents by path, and a list of directories.
 #[derive(Clone, Default)]
 pub struct MemoryDisk {
     files: Arc<Lock<BTreeMap<String, Bytes>>>,
     directories: Arc<Lock<Vec<String>>>,
-    /// True while each write fails.
+    /// While true, every write fails with `StorageFull`.
     pub fail_writes: Arc<Lock<bool>>,
 }
 
@@ -25,19 +25,19 @@ fn missing() -> io::Error {
 }
 
 impl MemoryDisk {
-    /// Changes a file without the log's knowledge.
+    /// Modifies a file directly, bypassing the code under test. Panics if the file does not exist.
     pub fn edit(&self, path: &str, change: impl FnOnce(&mut Vec<u8>)) {
         let file = self.files.lock().get(path).cloned().expect("the file is there");
         change(&mut file.lock());
     }
 
-    /// Returns the whole content of a file.
+    /// Returns a file's contents. Panics if the file does not exist.
     pub fn bytes(&self, path: &str) -> Vec<u8> {
         let file = self.files.lock().get(path).cloned().expect("the file is there");
         file.lock().clone()
     }
 
-    /// Returns another disk with the same content.
+    /// Returns a deep copy of the disk.
     pub fn copy(&self) -> MemoryDisk {
         let copy = MemoryDisk::default();
         for (path, bytes) in self.files.lock().iter() {

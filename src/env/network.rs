@@ -1,6 +1,6 @@
 //! Byte streams between nodes, with TCP's semantics.
 //!
-//! Both worlds guarantee (and `tests/conformance` checks):
+//! The simulated and the real network both guarantee (and `tests/conformance` checks):
 //! - bytes arrive in order and unchanged, or not at all;
 //! - a write may return before the peer has read, and reads may be short;
 //! - a clean shutdown of one direction reads as end of file, a reset as an error;
@@ -40,7 +40,7 @@ impl fmt::Display for Address {
 
 /// Both directions of a connection. Dropping it closes both.
 pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin {
-    /// For a file that sends itself ([`File::poll_send`](crate::File::poll_send)).
+    /// Lets [`File::poll_send`](crate::File::poll_send) downcast to the socket for sendfile(2).
     fn as_any(&mut self) -> &mut dyn Any;
 }
 
@@ -50,12 +50,13 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection for T {
     }
 }
 
-/// A connection of any network.
+/// A connection, simulated or real.
 pub type Stream = Box<dyn Connection>;
 
-/// A bound port.
+/// A listening socket.
 pub trait Listener: Send {
-    /// Returns the next connection and its peer's address. An error affects only that connection; the listener goes on.
+    /// Returns the next connection and its peer's address. An error affects only that connection; the listener stays
+    /// usable.
     fn accept(&mut self) -> BoxFuture<'_, io::Result<(Stream, Address)>>;
 
     /// Returns the bound address, with the real port if port 0 was requested.
@@ -64,24 +65,29 @@ pub trait Listener: Send {
 
 /// The network as one machine sees it.
 pub trait Network: Send + Sync {
-    /// Listens on an address. Fails with `AddrInUse` while another listener of the same machine has the port.
+    /// Listens on an address.
+    ///
+    /// # Errors
+    /// `AddrInUse` while another listener on the same machine is bound to the port.
     fn listen(&self, address: Address) -> BoxFuture<'static, io::Result<Box<dyn Listener>>>;
 
-    /// Connects to an address. Fails with `ConnectionRefused` if no listener has the port. Hangs while the link is
-    /// severed, so callers need their own timeout.
+    /// Connects to an address. Hangs during a network partition, so callers need their own timeout.
+    ///
+    /// # Errors
+    /// `ConnectionRefused` if nothing listens on the port.
     fn connect(&self, address: Address) -> BoxFuture<'static, io::Result<Stream>>;
 }
 
-/// A connection after its handshake.
+/// A connection that has completed its TLS handshake.
 #[allow(missing_docs)]
 pub struct Secured {
     pub stream: Stream,
-    /// The name in the client's certificate, as `CN=alice,O=example`; `None` if it showed none.
+    /// The subject of the client's certificate, such as `CN=alice,O=example`; `None` if it presented none.
     pub client: Option<String>,
 }
 
-/// Secures accepted connections. Only the real world has a handshake, which is TLS.
+/// The server side of a TLS handshake. The simulator does not implement it.
 pub trait Handshake: Send + Sync {
-    /// Waits for the client's part of the handshake, without a bound in time.
+    /// Performs the handshake on an accepted connection. It has no timeout of its own.
     fn accept(&self, stream: Stream) -> BoxFuture<'static, io::Result<Secured>>;
 }

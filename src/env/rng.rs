@@ -1,12 +1,12 @@
-//! Random numbers in named streams, so that a new draw never shifts another choice.
+//! Named, independent streams of random numbers, so that adding one random choice does not shift any other.
 //!
-//! Every stream is ChaCha8 with the seed as its key and a hash of the stream's full name as its position. So the
-//! numbers of `rng.stream("network/b1-b2")` depend only on the seed and that name. Removing a fault from a plan then
-//! changes no other choice, on which shrinking depends.
+//! Every stream is ChaCha8, keyed by the seed, with a hash of the stream's full name as its stream id. The output of
+//! `rng.stream("network/b1-b2")` therefore depends only on the seed and that name. Shrinking relies on this: removing a
+//! fault from a plan leaves all other random choices unchanged.
 
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 
-/// A node in the tree of streams; cheap to clone.
+/// A namespace of random streams. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Rng {
     seed: u64,
@@ -19,12 +19,12 @@ impl Rng {
         Rng { seed, name: String::new() }
     }
 
-    /// Returns a subtree, such as one node's.
+    /// Returns a nested namespace, for example for one node.
     pub fn child(&self, name: &str) -> Rng {
         Rng { seed: self.seed, name: format!("{}/{name}", self.name) }
     }
 
-    /// Returns the stream of that name from its beginning, so a second call draws the same numbers again.
+    /// Returns the named stream, positioned at its start. A second call with the same name yields the same numbers.
     pub fn stream(&self, name: &str) -> ChaCha8Rng {
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
         rng.set_stream(fnv1a(&format!("{}/{name}", self.name)));
@@ -32,7 +32,7 @@ impl Rng {
     }
 }
 
-/// FNV-1a with 64 bits. A stream's position only needs a hash that is portable and never changes.
+/// 64-bit FNV-1a. A stream id only needs a hash that is portable and stable.
 fn fnv1a(text: &str) -> u64 {
     text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3)

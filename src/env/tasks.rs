@@ -1,13 +1,14 @@
-//! Starting tasks that run next to their caller.
+//! Spawning concurrent tasks.
 
 use super::BoxFuture;
 
 /// Runs the tasks of one node.
 pub trait Tasks: Send + Sync {
-    /// Runs `future` until it ends or its node does. A panic in it is a bug and ends the node. `name` is for logs.
+    /// Runs `future` until it completes or its node stops. A panic in it is a bug and terminates the node. `name` is
+    /// used in logs.
     fn spawn(&self, name: &'static str, future: BoxFuture<'static, ()>);
 
-    /// Does work that keeps a processor busy for longer than other tasks could wait. Completes when it is done. In the
-    /// simulated world it takes no time.
+    /// Runs CPU-bound work off the executor, so that it does not delay other tasks, and completes when the work is
+    /// done. In the simulation it takes no virtual time.
     fn compute(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, ()>;
 }

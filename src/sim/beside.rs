@@ -1,4 +1,4 @@
-//! For tests: runs a client's machine next to its servers, in a world that ends with the client.
+//! A test helper that runs a client alongside its servers, and ends the world when the client exits.
 
 use retrial_env::{BoxFuture, Env};
 
@@ -7,7 +7,7 @@ use crate::{Digest, World, WorldOptions};
 /// Runs `body` on the machine `client`, after `setup` has added all machines and started the others. Returns the
 /// world's digest.
 ///
-/// Each world gets its own thread, because the order of hash maps depends on a thread's history.
+/// Each world gets its own thread, because hash map iteration order depends on thread-local state.
 pub fn run_beside<F>(
     seed: u64,
     client: &'static str,
@@ -23,7 +23,7 @@ where
 type Setup = Box<dyn FnOnce(&World) + Send>;
 type Body = Box<dyn FnOnce(World, Env) -> BoxFuture<'static, ()> + Send>;
 
-/// The compiler takes a while for a world, so all tests share this one.
+/// Not generic, so that the executor is compiled once for all tests.
 fn run_boxed(seed: u64, client: &'static str, setup: Setup, body: Body) -> Digest {
     #[allow(clippy::disallowed_methods, reason = "the thread that the world runs on")]
     let thread = std::thread::spawn(move || {

@@ -1,7 +1,7 @@
-//! Probabilities, and distributions of delays.
+//! Probabilities and latency distributions.
 //!
-//! All arithmetic uses integers, or float operations that IEEE 754 defines to the last bit. So a seed gives the same
-//! delays on every machine (a library's `ln` does not).
+//! All arithmetic uses integers, or floating-point operations that IEEE 754 specifies exactly, so a seed gives the same
+//! delays on every machine. The `ln` of a maths library would not.
 
 use std::time::Duration;
 
@@ -19,12 +19,12 @@ impl Chance {
     /// A probability of 1.
     pub const ALWAYS: Chance = Chance(1 << 32);
 
-    /// Returns a probability between 0 and 1; a value outside counts as the nearer bound.
+    /// Converts a probability, clamped to the range 0 to 1.
     pub fn of(probability: f64) -> Self {
         Chance((probability.clamp(0.0, 1.0) * (1u64 << 32) as f64) as u64)
     }
 
-    /// Returns true with this probability. Draws no number if the outcome is certain.
+    /// Returns true with this probability. Consumes no random number if the outcome is certain.
     pub fn hits(self, rng: &mut impl Rng) -> bool {
         match self {
             Chance::NEVER => false,
@@ -38,18 +38,18 @@ impl Chance {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum Latency {
-    /// Always the same time.
+    /// A fixed delay.
     Constant(Duration),
-    /// Any delay from `min` to `max`, with equal probability.
+    /// Uniformly distributed between `min` and `max`.
     Uniform { min: Duration, max: Duration },
-    /// `min` plus an exponentially distributed part with the given mean, limited to `max`: mostly short, sometimes very
-    /// long.
+    /// `min` plus an exponentially distributed delay with the given mean, capped at `max`: usually short, with a long
+    /// tail.
     Exponential { min: Duration, mean: Duration, max: Duration },
 }
 
 impl Latency {
-    /// Draws a delay in nanoseconds. Every kind draws exactly one number, so a new distribution does not shift later
-    /// draws.
+    /// Samples a delay in nanoseconds. Every variant consumes exactly one random number, so changing the distribution
+    /// does not shift later samples.
     pub(super) fn draw(&self, rng: &mut impl Rng) -> u64 {
         let random = rng.next_u64();
         match *self {
@@ -75,7 +75,7 @@ impl Latency {
     }
 }
 
-/// Returns whole nanoseconds, with a maximum of 584 years.
+/// Converts to nanoseconds, saturating at about 584 years.
 pub(super) fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
@@ -85,8 +85,8 @@ fn scale(random: u64, range: u64) -> u64 {
     ((u128::from(random) * u128::from(range)) >> 64) as u64
 }
 
-/// Returns `-ln(u)` for `u = (random + 1) / 2^64`, to within 1 %. The position of the highest bit gives the whole part
-/// of the base-2 logarithm, a parabola the rest.
+/// Returns `-ln(u)` for `u = (random + 1) / 2^64`, to within 1 %. The position of the highest bit gives the integer
+/// part of the base-2 logarithm, and a parabola approximates the fraction.
 fn negative_ln(random: u64) -> f64 {
     let zeros = random.leading_zeros();
     if zeros == 64 {

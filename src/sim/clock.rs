@@ -1,4 +1,4 @@
-//! A machine's clocks: the world's virtual time, and a wall clock that may be wrong.
+//! A machine's clocks: the world's virtual time, and a wall clock that may be skewed.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -12,8 +12,8 @@ use super::trace::{Event, Trace};
 /// so that timestamps in traces can be compared between seeds.
 pub(crate) const EPOCH_MS: i64 = 1_767_225_600_000;
 
-/// A machine's wall clock, whose offset a nemesis can set. The monotonic clock cannot be changed. Cheap to clone; the
-/// offset survives kills and restarts of the machine, as that of a battery-backed clock does.
+/// A machine's wall clock, which a nemesis can skew. The monotonic clock is unaffected. The skew survives kills and
+/// restarts, as with a battery-backed clock. Cheap to clone.
 #[derive(Clone)]
 pub struct WallClock {
     trace: Trace,
@@ -28,19 +28,19 @@ impl WallClock {
         WallClock { trace, host, began, offset_ms: Arc::new(AtomicI64::new(skew_ms)) }
     }
 
-    /// Sets the clock `ms` ahead of true time (behind if negative), whatever its offset was.
+    /// Sets the skew to `ms` milliseconds ahead of true time, or behind it if negative.
     pub fn set_skew(&self, ms: i64) {
         self.offset_ms.store(ms, Ordering::Relaxed);
         self.trace.record_now(Event::ClockChanged, u64::from(self.host), 0, ms as u64);
     }
 
-    /// Moves the clock by `ms` from its present offset.
+    /// Steps the clock by `ms` milliseconds, relative to its current skew.
     pub fn jump(&self, ms: i64) {
         self.offset_ms.fetch_add(ms, Ordering::Relaxed);
         self.trace.record_now(Event::ClockChanged, u64::from(self.host), 1, ms as u64);
     }
 
-    /// Returns how far the clock is ahead of true time.
+    /// Returns how many milliseconds the clock is ahead of true time.
     pub fn skew_ms(&self) -> i64 {
         self.offset_ms.load(Ordering::Relaxed)
     }

@@ -7,12 +7,11 @@ use std::{any::Any, cell::RefCell, fmt, future::Future, pin::Pin};
 
 use retrial_env::{BoxFuture, Lock};
 
-/// The reason why a trial was aborted.
+/// A panic or deadlock that aborted a trial.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct Crash {
-    /// The machine whose task panicked. `None` if the driver of the world panicked, or waited while nothing was left to
-    /// do.
+    /// The machine whose task panicked. `None` if the world's driver panicked or deadlocked.
     pub machine: Option<String>,
     pub message: String,
     /// `file:line:column` of the panic.
@@ -39,8 +38,8 @@ thread_local! {
     static LAST_PANIC: RefCell<Option<Option<String>>> = const { RefCell::new(None) };
 }
 
-/// Runs `body` and returns a panic as a [`Crash`] of the driver. Meanwhile panics on this thread are not printed, but
-/// kept for the report.
+/// Runs `body` and converts a panic into a [`Crash`] of the driver. While it runs, panics on this thread are captured
+/// for the report instead of being printed.
 pub(super) fn catching<T>(body: impl FnOnce() -> T) -> Result<T, Crash> {
     install_hook();
     let outer = LAST_PANIC.replace(Some(None));
@@ -50,7 +49,8 @@ pub(super) fn catching<T>(body: impl FnOnce() -> T) -> Result<T, Crash> {
     result
 }
 
-/// Installs the panic hook, because only a hook gets a panic's location. Other threads keep their hook.
+/// Installs a panic hook, which is the only way to learn a panic's location. Panics on other threads go to the previous
+/// hook.
 fn install_hook() {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
@@ -79,7 +79,7 @@ fn crash(machine: Option<String>, payload: &(dyn Any + Send)) -> Crash {
     Crash { machine, message, location: LAST_PANIC.with_borrow_mut(|last| last.as_mut()?.take()) }
 }
 
-/// The body of `World::run`, which lives on this thread.
+/// The future passed to `World::run`. It stays on this thread, so it need not be `Send`.
 pub(super) type Driver<'a> = Pin<Box<dyn Future<Output = ()> + 'a>>;
 
 /// The first crash of a world, kept until the driver reads it.
@@ -120,7 +120,7 @@ impl CrashSite {
     }
 }
 
-/// A task whose panic is a crash of its machine. The executor does not see the panic.
+/// Catches a task's panic and reports it as a crash of its machine, so that it never reaches the executor.
 pub(super) struct Guarded {
     pub machine: Option<Arc<str>>,
     pub site: Arc<CrashSite>,

@@ -1,20 +1,21 @@
-//! A moment from which a world has another future.
+//! Forks: runs that share a seed's prefix and then diverge.
 
 use std::time::Duration;
 
 use rand_chacha::ChaCha8Rng;
 
-/// Up to `at` a world does what its seed says. From then on its links draw other numbers.
+/// A point at which a run diverges. Up to `at` it is identical to the seed's ordinary run; from then on, links use
+/// different random numbers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Fork {
-    /// The virtual time.
+    /// The virtual time of the divergence.
     pub at: Duration,
-    /// Tells the futures apart. 0 is the one that the world has anyway.
+    /// Distinguishes the forks of one seed. Fork 0 is the ordinary run.
     pub number: u64,
 }
 
 impl Fork {
-    /// Lets a stream go on with the numbers of this future.
+    /// Switches `rng` to this fork's stream, keeping its position.
     pub fn divert(self, rng: &mut ChaCha8Rng) {
         rng.set_stream(rng.get_stream() ^ self.number);
     }

@@ -1,11 +1,24 @@
-//! The simulated world: machines, clocks, network and disks, driven by one seed.
+//! The deterministic simulator: machines, clocks, network and disks, driven by one seed.
 //!
-//! Implements `env` on madsim's executor and virtual time, and does not depend on the processes that run on it.
-//! [`World::run`] creates a world on the current thread. With its [`World`] handle, a test or a nemesis adds machines,
-//! starts and stops them, and causes faults on links, disks and clocks.
+//! It implements `retrial-env` on madsim's executor and virtual time, and knows nothing about the processes that it
+//! runs. [`World::run`] creates a world on the current thread. Through the [`World`] handle, a test or a nemesis adds
+//! machines, starts and stops them, and injects faults into links, disks and clocks.
 //!
-//! Timers and polls take the most time in a simulation, so a message costs one timer and one poll. Connections have no
-//! tasks, and a packet arrives inside its timer's own wake (`timers`).
+//! | module | contents |
+//! |---|---|
+//! | `world` | [`World`]: the entry point; start, kill, pause and power loss |
+//! | `machine`, `tasks` | a machine, its current process, and that process's tasks |
+//! | `network` | TCP over links with latency, loss and network partitions ([`LinkControl`]) |
+//! | `disk` | a page cache over durable storage, with torn writes and I/O errors ([`DiskControl`]) |
+//! | `clock`, `timers` | virtual time, and wall clocks with skew |
+//! | `chance` | portable probabilities and latency distributions |
+//! | `fork` | [`Fork`]: diverging from a seed's run at a chosen time |
+//! | `trace` | the [`Digest`] that shows whether two runs were identical |
+//! | `crash` | turning a panic into a [`Crash`] |
+//! | `beside` | [`run_beside`], a helper for client-server tests |
+//!
+//! Timers and task polls dominate the cost of a simulation, so the design spends one of each per message: connections
+//! have no tasks of their own, and a packet is delivered directly from its timer's waker (see `timers`).
 
 mod beside;
 mod chance;

@@ -15,25 +15,25 @@ use super::{clock::WallClock, network::Host};
 #[allow(missing_docs)]
 pub struct MachineOptions {
     pub disk: DiskOptions,
-    /// How far its wall clock is ahead of true time.
+    /// How many milliseconds its wall clock is ahead of true time.
     pub skew_ms: i64,
 }
 
-/// The reason why an incarnation of a machine's process ended.
+/// How a machine's process terminated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Ending {
     /// Its main future returned.
     Exited,
-    /// The process was killed: the page cache stays.
+    /// The process was killed, as by `SIGKILL`. The page cache survives.
     Killed,
     /// The machine lost power: the page cache is gone, and the machine is off until the next start.
     PowerLoss,
 }
 
-/// One incarnation of a process, from its start to its end. Its tasks, sockets and listeners end with it.
+/// One incarnation of a machine's process. Its tasks, sockets and listeners die with it.
 pub(super) struct Process {
     pub host: Arc<Host>,
-    /// The number of starts of the machine, from 1.
+    /// Counts the machine's starts, beginning at 1.
     pub incarnation: u32,
     alive: AtomicBool,
     pub node: NodeHandle,

@@ -26,7 +26,7 @@ where
     world.start(name, |env| Box::pin(program(env)));
 }
 
-/// Starts a process that does nothing by itself; the test acts for it.
+/// Starts an idle process and returns its environment, so that the test can act on its behalf.
 pub(crate) async fn boot(world: &World, name: &str) -> Env {
     let (sender, receiver) = tokio::sync::oneshot::channel();
     start(world, name, |env| async move {

@@ -1,8 +1,9 @@
 //! Virtual time, and an exact event queue on madsim's clock.
 //!
-//! madsim's `sleep_until` rounds up to a millisecond, but a `Sleep` that is reset to a deadline keeps it exactly. Every
-//! poll of a `Sleep` queues its waker at that deadline. So one `Sleep` per world serves all events: reset it, then poll
-//! it once with the event's waker. A cancelled timer polls nothing, because its waker finds an empty slot.
+//! madsim's `sleep_until` rounds up to a millisecond, but a `Sleep` that is reset to a deadline keeps nanosecond
+//! precision. Every poll of a `Sleep` queues its waker at that deadline. So one `Sleep` per world serves all events:
+//! reset it, then poll it once with the event's waker. A cancelled timer wakes no task, because its waker finds an
+//! empty slot.
 //!
 //! **A waker runs while madsim holds the lock of its timer queue.** It may move bytes and wake tasks. It must not set
 //! another timer, which would deadlock, nor use [`Timers::now`], which still returns the time before the event.
@@ -34,8 +35,8 @@ impl Timers {
         elapsed.as_secs() * 1_000_000_000 + u64::from(elapsed.subsec_nanos())
     }
 
-    /// Wakes `waker` at `nanos`. A time in the past counts as the next nanosecond, so the caller may hold locks that
-    /// the waker takes.
+    /// Wakes `waker` at `nanos`. A time in the past is moved to the next nanosecond, so the waker never runs
+    /// synchronously and the caller may hold locks that it takes.
     pub(crate) fn wake_at(&self, nanos: u64, waker: &Waker) {
         let mut sleep = self.sleep.lock();
         if self.register(&mut sleep, nanos, waker).is_ready() {
@@ -49,7 +50,7 @@ impl Timers {
         Pin::new(sleep).poll(&mut Context::from_waker(waker))
     }
 
-    /// Fires every timer by advancing 292 years. At the end of the world this frees all that the timers hold.
+    /// Fires every timer by advancing 292 years. This frees whatever the timers own when the world ends.
     pub(crate) fn fire_all(&self) {
         self.time.advance(Duration::from_nanos(u64::MAX / 2));
     }
@@ -62,7 +63,7 @@ impl Timers {
     }
 }
 
-/// One sleep. If it is dropped early, its slot stays in madsim's queue, but empty.
+/// A sleep future. If it is dropped early, its slot stays in madsim's queue but is emptied.
 struct Timer {
     timers: Arc<Timers>,
     deadline: u64,

@@ -1,7 +1,7 @@
-//! The running digest of all events in a world: two runs with the same digest did the same.
+//! The running digest of all events in a world. Two runs with the same digest behaved identically.
 //!
-//! Events are hashed as they occur and not kept, so a digest costs nanoseconds per event and no memory. Digests of
-//! different machines can be compared, because xxh3 is portable.
+//! Events are hashed as they occur and not stored, so the digest costs nanoseconds per event and no memory. xxh3 is
+//! portable, so digests can be compared across machines.
 
 use retrial_env::Lock;
 use std::{fmt, sync::Arc};
@@ -10,10 +10,10 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 use super::timers::Timers;
 
-/// Number of bytes that are hashed at once.
+/// The number of bytes buffered before they are hashed.
 const CHUNK: usize = 4 << 10;
 
-/// The kind of an event. Digests contain the numbers, so append new ones and never reorder.
+/// The kind of an event. The discriminants are hashed, so never renumber them.
 #[derive(Clone, Copy)]
 #[repr(u8)]
 pub(super) enum Event {
@@ -36,7 +36,7 @@ pub(super) enum Event {
     ClockChanged = 30,
 }
 
-/// The hash of all events up to a moment.
+/// A 128-bit hash of all events so far.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Digest(pub u128);
 
@@ -53,11 +53,11 @@ pub struct Trace {
     state: Arc<Lock<Tally>>,
 }
 
-/// The events so far: their hash and their numbers.
+/// The running hash and the event counters.
 #[derive(Default)]
 struct Tally {
     hasher: Xxh3,
-    /// Events that the hasher gets together, because it takes long for each call.
+    /// Encoded events not yet hashed. They are batched because each call to the hasher has a fixed cost.
     gathered: Vec<u8>,
     events: u64,
     /// Writes to the network: each is a request or a response.
@@ -115,7 +115,7 @@ impl Trace {
     }
 }
 
-/// Returns a number that represents some bytes in an event.
+/// Hashes bytes into a number that can be recorded in an event.
 pub(super) fn fingerprint(bytes: &[u8]) -> u64 {
     xxh3_64(bytes)
 }

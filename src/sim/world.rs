@@ -17,13 +17,15 @@ use super::{fork::Fork, tasks::SimTasks, timers::Timers};
 /// The options that all machines of a world share.
 #[derive(Clone, Debug, Default)]
 pub struct WorldOptions {
-    /// The first options of links between different machines. A machine's link to itself has [`LinkOptions::loopback`].
+    /// The initial options of links between different machines. A machine's link to itself uses
+    /// [`LinkOptions::loopback`].
     pub link: LinkOptions,
-    /// True to keep a list of all writes to the network, see [`World::take_messages`].
+    /// Whether to record all network writes; see [`World::take_messages`].
     pub keeps_messages: bool,
-    /// The moment from which the world has another future than its seed's.
+    /// Makes the run diverge from the seed's ordinary run at a given time.
     pub fork: Option<Fork>,
-    /// The wall time at its start, if that is not the usual one. Ordinary processes read the real clock.
+    /// The wall time at the start; 2026-01-01T00:00:00Z by default. Needed alongside processes that read the real
+    /// clock.
     pub began: Option<WallTime>,
 }
 
@@ -40,21 +42,21 @@ struct Shared {
     rng: Rng,
     fabric: Arc<Fabric>,
     machines: Lock<BTreeMap<String, Arc<Machine>>>,
-    /// Runs the driver's own tasks and the machines' kernels.
+    /// Runs the driver's own tasks and the network's kernel task.
     driver: NodeHandle,
     site: Arc<CrashSite>,
     began: WallTime,
 }
 
 impl World {
-    /// Runs `body` in a new world on the current thread until it returns. Tasks that still run then are dropped, which
-    /// does not change the digest.
+    /// Runs `body` in a new world on the current thread until it returns. Tasks that are still running are then
+    /// dropped, which does not affect the digest.
     ///
-    /// **The same `seed`, `options` and `body` do the same on a fresh OS thread.** The caller creates one thread per
-    /// trial, because the order of hash maps depends on a thread's history.
+    /// **The same `seed`, `options` and `body` produce the same run on a fresh OS thread.** The caller must create one
+    /// thread per trial, because hash map iteration order depends on thread-local state.
     ///
-    /// Returns `Err` if a task panicked, on a machine or in `body` itself, or if `body` waits for something that can no
-    /// longer happen.
+    /// # Errors
+    /// If a task panics, on a machine or in `body` itself, or if `body` deadlocks.
     pub fn run<T, F>(
         seed: u64,
         options: WorldOptions,
@@ -74,7 +76,7 @@ impl World {
         Ok(returned.expect("a driver that ended has returned its value"))
     }
 
-    /// Runs a driver of any type, so that the executor is compiled for one type only.
+    /// Takes a boxed driver, so that the executor is monomorphised only once.
     fn run_driver<'a>(
         seed: u64,
         options: WorldOptions,
@@ -126,12 +128,12 @@ impl World {
         world
     }
 
-    /// Returns all writes to the network at the end of a trial, if the options ask for them.
+    /// Takes the log of network writes. It is empty unless [`WorldOptions::keeps_messages`] is set.
     pub fn take_messages(&self) -> Vec<Message> {
         self.shared.fabric.messages.take()
     }
 
-    /// Ends all tasks and fires all timers, because they and the world keep each other in memory.
+    /// Kills all tasks and fires all timers, to break their reference cycles with the world.
     fn take_apart(self, runtime: &Runtime) {
         let shared = &self.shared;
         runtime.block_on(async {
@@ -147,8 +149,10 @@ impl World {
         shared.fabric.let_go();
     }
 
-    /// Adds a machine; its name is its address. Nothing runs on it yet, but its kernel refuses connections. Panics if
-    /// the name is taken.
+    /// Adds a machine, whose name is also its host name. No process runs on it yet, so connections to it are refused.
+    ///
+    /// # Panics
+    /// If the name is taken.
     pub fn add_machine(&self, name: &str, options: MachineOptions) {
         let shared = &self.shared;
         let mut machines = shared.machines.lock();
@@ -164,10 +168,11 @@ impl World {
         machines.insert(name.to_owned(), Arc::new(machine));
     }
 
-    /// Starts a process on a stopped machine, as the next incarnation with the same disk. It runs until `main` ends or
-    /// it is stopped, and its tasks end with it. Panics if the machine runs.
+    /// Starts the next incarnation of a machine's process, with the same disk. It runs until `main` returns or it is
+    /// stopped, and its tasks die with it. Its random streams are in the namespace `NAME/INCARNATION`.
     ///
-    /// Its random streams are those of `NAME/INCARNATION`.
+    /// # Panics
+    /// If the machine is unknown or already running.
     pub fn start(&self, name: &str, main: impl FnOnce(Env) -> BoxFuture<'static, ()>) {
         let (machine, process) = self.begin(name);
         let main = main(self.shared.env(&machine, &process));
@@ -208,14 +213,14 @@ impl World {
         process.node.spawn(Guarded { machine: name, site: self.shared.site.clone(), future });
     }
 
-    /// Kills a machine's process, running or paused. The page cache stays, and the kernel closes the sockets, so peers
-    /// read an end of file or a reset. Does nothing if no process runs.
+    /// Kills a machine's process as `SIGKILL` does, even if it is paused. The page cache survives and the kernel closes
+    /// the sockets, so peers see a FIN or an RST. Does nothing if no process is running.
     pub fn kill(&self, name: &str) {
         self.stop(name, Ending::Killed);
     }
 
-    /// Cuts a machine's power: unsynced pages may be lost, and peers receive nothing. Packets to it get no answer until
-    /// the machine starts again; then it answers with resets. On a stopped machine it affects the pages that the last
+    /// Cuts a machine's power. Unsynced pages may be lost, and peers are not notified: packets to the machine are
+    /// dropped until it restarts, and then trigger RSTs. On a stopped machine, this affects the pages that the last
     /// process left unsynced.
     pub fn power_loss(&self, name: &str) {
         let machine = self.shared.machine(name);
@@ -236,13 +241,13 @@ impl World {
         }
     }
 
-    /// Pauses a process as `SIGSTOP` does: its kernel goes on accepting connections and filling buffers. Does nothing
-    /// if no process runs.
+    /// Pauses a process as `SIGSTOP` does: its kernel keeps accepting connections and filling socket buffers. Does
+    /// nothing if no process is running.
     pub fn pause(&self, name: &str) {
         self.set_paused(name, true);
     }
 
-    /// Lets a paused process go on.
+    /// Resumes a paused process, as `SIGCONT` does.
     pub fn resume(&self, name: &str) {
         self.set_paused(name, false);
     }
@@ -271,24 +276,25 @@ impl World {
         self.shared.machine(name).life.lock().process.is_some()
     }
 
-    /// True from a pause until the process goes on or ends.
+    /// True if the machine's process is paused.
     pub fn is_paused(&self, name: &str) -> bool {
         self.shared.machine(name).life.lock().paused
     }
 
-    /// Returns how often the machine was started.
+    /// Returns how many times the machine has been started.
     pub fn incarnation(&self, name: &str) -> u32 {
         self.shared.machine(name).life.lock().starts
     }
 
-    /// Returns how the machine's last process ended; `None` while one runs and before the first.
+    /// Returns how the machine's last process terminated; `None` while one is running, and before the first start.
     pub fn ending(&self, name: &str) -> Option<Ending> {
         self.shared.machine(name).life.lock().ending
     }
 
-    /// Waits until the process on the machine ends, and returns how. Returns at once if none runs.
+    /// Waits for the machine's process to terminate, and returns how it did. Returns immediately if none is running.
     ///
-    /// Panics if the machine was never started.
+    /// # Panics
+    /// If the machine was never started.
     pub async fn ended(&self, name: &str) -> Ending {
         let machine = self.shared.machine(name);
         poll_fn(|context| {
@@ -324,7 +330,7 @@ impl World {
         [self.link(one, other), self.link(other, one)]
     }
 
-    /// Severs the links between the machine and all others, in both directions.
+    /// Starts a network partition between this machine and all others, in both directions.
     pub fn isolate(&self, name: &str) {
         for other in self.machines() {
             if other != name {
@@ -342,8 +348,8 @@ impl World {
         }
     }
 
-    /// Opens all links that are severed or held, and removes the faults of all disks. Latencies, bandwidths and losses
-    /// stay, and so do clocks and stopped machines.
+    /// Heals all network partitions, releases all held links and removes all disk faults. Latency, bandwidth, packet
+    /// loss, clock skew and stopped machines are left as they are.
     pub fn heal_all(&self) {
         for link in self.shared.fabric.links() {
             link.heal();
@@ -354,7 +360,7 @@ impl World {
         }
     }
 
-    /// Returns the handle that reads the machine's disk and gives it faults.
+    /// Returns a handle for inspecting the machine's disk and injecting faults into it.
     pub fn disk(&self, name: &str) -> DiskControl {
         DiskControl::new(self.shared.machine(name).storage.clone())
     }
@@ -369,17 +375,17 @@ impl World {
         Instant::from_nanos(self.shared.timers.now())
     }
 
-    /// Waits for a length of virtual time.
+    /// Sleeps in virtual time.
     pub async fn sleep(&self, duration: Duration) {
         self.shared.timers.sleep_until(self.now() + duration).await;
     }
 
-    /// Waits until a virtual time; a past one is ready at once.
+    /// Sleeps until a virtual time. Completes immediately if it has passed.
     pub async fn sleep_until(&self, deadline: Instant) {
         self.shared.timers.sleep_until(deadline).await;
     }
 
-    /// Runs `future` next to the driver, on no machine.
+    /// Spawns a task that belongs to the driver rather than to a machine.
     pub fn spawn(&self, future: BoxFuture<'static, ()>) {
         let site = self.shared.site.clone();
         self.shared.driver.spawn(Guarded { machine: None, site, future });
@@ -390,7 +396,7 @@ impl World {
         &self.shared.trace
     }
 
-    /// Returns the root of this world's random streams. The names of machines and `network` are in use.
+    /// Returns the root namespace of this world's random streams. `network` and the machines' names are taken.
     pub fn rng(&self) -> Rng {
         self.shared.rng.clone()
     }

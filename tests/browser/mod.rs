@@ -1,4 +1,4 @@
-//! Pages in a real browser: keys, clicks, and what a reader sees.
+//! Tests of the viewer in a real browser: keys, clicks and visible text.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Command, Stdio};
@@ -33,7 +33,7 @@ of = \"orders-0\"
 is = 10
 ";
 
-/// Runs `retrial` in the project's folder.
+/// Runs `retrial` in the project's root directory.
 fn retrial() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_retrial"));
     command.current_dir(env!("CARGO_MANIFEST_DIR"));
@@ -74,7 +74,7 @@ fn a_scenario_is_changed_run_won_and_kept_in_the_browser() {
     let dir = tempfile::tempdir().unwrap();
     let [game, scenario] = ["game", "scenario"].map(|name| dir.path().join(name));
     std::fs::write(&game, GAME).unwrap();
-    // As an editor of Windows writes it.
+    // With Windows line endings.
     let text = GAME.replace("[game]\nchanges = 1\n", "").replace('\n', "\r\n");
     std::fs::write(&scenario, &text).unwrap();
     let (_one, scenario_page) = play(&scenario);
@@ -87,7 +87,7 @@ fn a_scenario_is_changed_run_won_and_kept_in_the_browser() {
     assert_eq!(std::fs::read_to_string(&game).unwrap(), GAME);
 }
 
-/// Sends a request as another program would. Returns the status and the text of the answer.
+/// Sends a raw HTTP request. Returns the response's status and body.
 fn ask(address: &str, head: &str, body: &str) -> String {
     let host = address.trim_start_matches("http://").trim_end_matches('/');
     let mut stream = TcpStream::connect(host).unwrap();

@@ -12,12 +12,12 @@ const START: Duration = Duration::from_secs(30);
 /// The number of log lines that a failed test shows.
 const SHOWN_LINES: usize = 60;
 
-/// A broker, which dropping stops. If the test has failed, its log is shown.
+/// A broker process. Dropping it stops the process, and prints its log if the test has failed.
 pub(super) struct Broker {
     process: Child,
     directory: TempDir,
     arguments: Vec<String>,
-    /// The name of its listener, which says how it is secured.
+    /// The name of its listener, which is also its security protocol.
     listener: &'static str,
     /// The address of its listener, which may differ from the advertised one.
     pub(super) listening: String,
@@ -34,7 +34,7 @@ impl Broker {
         let directory = tempfile::tempdir().unwrap();
         let arguments: Vec<String> = arguments.iter().map(|&argument| argument.into()).collect();
         let process = spawn(directory.path(), &format!("{listener}://127.0.0.1:0"), &arguments);
-        // From here on a panic also ends the process.
+        // From here on, a panic kills the process too.
         let mut broker =
             Broker { process, directory, arguments, listener, listening: String::new() };
         broker.await_start();

@@ -7,7 +7,7 @@ use std::{fmt::Display, fs, process::Command};
 /// The path of a tool, or the reason why it is not available.
 pub(crate) type ToolPath = Result<PathBuf, String>;
 
-/// Returns the folder of this file.
+/// Returns the directory of this file.
 pub(super) fn sources() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/clients")
 }
@@ -24,7 +24,7 @@ pub(crate) fn python() -> PathBuf {
     require("Python 3 with venv, and access to PyPI", venv).join("bin/python")
 }
 
-/// Returns the `node_modules` of the folder's `package-lock.json`.
+/// Installs a directory's `package-lock.json`, and returns the resulting `node_modules`.
 pub(crate) fn node_modules(folder: &Path) -> PathBuf {
     let [package, lock] = ["package.json", "package-lock.json"].map(|name| folder.join(name));
     let installed = prepared("node", &[&package, &lock], |directory| {
@@ -40,7 +40,7 @@ pub(crate) fn node_modules(folder: &Path) -> PathBuf {
     require("Node.js with npm, and access to its registry", installed).join("node_modules")
 }
 
-/// The programs in Java.
+/// The Java test programs.
 const JAVA: [&str; 8] = [
     "java/GroupTools.java",
     "java/Shares.java",
@@ -91,8 +91,8 @@ pub(crate) fn require<T>(what: &str, found: Result<T, impl Display>) -> T {
     found.unwrap_or_else(|why| panic!("this test needs {what}: {why}"))
 }
 
-/// Returns a directory that `prepare` fills once for these files, and again when they change. Only one process at a
-/// time does so.
+/// Returns a cache directory that `prepare` fills once for these files, and again whenever they change. Only one
+/// process prepares it at a time.
 pub(crate) fn prepared(
     name: &str,
     files: &[&Path],
@@ -117,7 +117,7 @@ pub(crate) fn prepared(
     Ok(directory)
 }
 
-/// Runs a command to its end. The error contains its standard error.
+/// Runs a command to completion. The error includes its stderr.
 pub(crate) fn run(command: &mut Command) -> Result<(), String> {
     let name = command.get_program().to_string_lossy().into_owned();
     let output = command.output().map_err(|error| format!("failed to run {name}: {error}"))?;

@@ -1,4 +1,4 @@
-//! Stored bytes of other clients: requests of each API and version, and batches in each compression.
+//! Golden bytes from third-party clients: requests of each API and version, and batches in each compression.
 //!
 //! The files next to this one are text; each line has a name and its bytes. They were recorded while the clients'
 //! programs ran, with the versions in `requirements.txt`, `package-lock.json` and Debian's kcat 1.7.1.

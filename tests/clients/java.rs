@@ -28,7 +28,7 @@ fn transactions_of_javas_client_and_tool_are_as_with_kafka() {
     insta::assert_snapshot!(printed + &hung);
 }
 
-/// The snapshot is what Apache Kafka 4.4 gives.
+/// The snapshot was recorded from Apache Kafka 4.4.
 #[test]
 #[ignore = "needs Java and Maven"]
 fn a_share_group_of_javas_client_and_tool_is_as_with_kafka() {

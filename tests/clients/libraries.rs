@@ -18,7 +18,7 @@ const READINGS: [(&str, &str, &str); 3] = [
 ];
 const KEYS: [&str; 7] = ["a", "bb", "ccc", "dddd", "eeeee", "x y", "é"];
 
-/// One program, which reads ten records and ends while it processes record 3.
+/// One test case: an application that reads ten records, and terminates while processing record 3.
 struct Behaviour {
     library: &'static str,
     step: &'static str,

@@ -1,4 +1,4 @@
-//! One program of a client, run with a time limit; its output and its errors are kept apart.
+//! Runs a client program with a timeout, capturing stdout and stderr separately.
 
 use std::process::{Child, Command, Stdio};
 use std::{os::unix::process::CommandExt, path::Path, sync::mpsc, time::Duration};
@@ -9,7 +9,7 @@ pub(super) const BOUND: Duration = Duration::from_secs(60);
 /// A program's output, or its error.
 pub(crate) type Ran = Result<String, String>;
 
-/// A process in the background, which dropping kills.
+/// A background process. Dropping it kills the process.
 pub(crate) struct Process(pub Child);
 
 impl Process {
@@ -65,8 +65,8 @@ pub(super) fn python(interpreter: &Path, program: &Path) -> Command {
     command
 }
 
-/// Returns the command for a compiled program in Java. It lives for seconds, too short for the slower compiler and the
-/// larger garbage collector.
+/// Returns the command for a compiled Java program. It only runs for seconds, too briefly to benefit from the
+/// optimising JIT compiler or the default garbage collector.
 pub(super) fn java(compiled: &Path, class: &str) -> Command {
     let mut command = Command::new("java");
     let path = format!("{0}:{0}/*", compiled.display());

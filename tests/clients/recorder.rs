@@ -1,4 +1,4 @@
-//! A relay between clients and the broker that keeps every request's bytes.
+//! A proxy between clients and the broker that records every request.
 
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
 
-/// The relay. It listens from the start, so that the broker can advertise its address.
+/// The proxy. It listens from the start, so that the broker can advertise its address.
 pub(super) struct Recorder {
     pub(super) address: String,
     line: Arc<Line>,
@@ -59,7 +59,7 @@ impl Line {
         });
         while let Ok(request) = read_frame(&mut client) {
             let length = (request.len() as i32).to_be_bytes();
-            // The request is kept before it is forwarded, so it is there when the response arrives.
+            // Record the request before forwarding it, so that it is visible by the time the response arrives.
             self.requests.lock().unwrap().push(request.clone());
             if broker.write_all(&[&length, &request[..]].concat()).is_err() {
                 break;

@@ -1,11 +1,11 @@
-//! Users and their rights: TLS, SASL and ACLs, as other projects' clients see them.
+//! TLS, SASL and ACLs, tested with third-party clients.
 
 use std::path::{Path, PathBuf};
 
 use super::environment::{self, sources};
 use super::{broker::Broker, program};
 
-/// Returns a file of the test authority, which signed the broker's certificate and that of alice.
+/// Returns a file of the test CA, which signed the certificates of the broker and of alice.
 fn certificate(name: &str) -> String {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/tls");
     let path: PathBuf = fixtures.join(name);

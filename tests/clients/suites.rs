@@ -13,10 +13,10 @@ use super::environment::{self, sources};
 use super::program::{self, Ran};
 use super::{broker::Broker, golden, recorder::Recorder, requests, stored};
 
-/// Number of programs at once, which mostly wait for each other's members.
+/// How many programs run concurrently. They spend most of their time waiting for rebalances.
 const AT_ONCE: usize = 4;
 
-/// Runs every program of the folder, compares its output with the expected one, and checks the bytes. Returns the
+/// Runs every program in the directory, compares its output with the expected one, and checks the bytes. Returns the
 /// requests and the compressions that occurred.
 fn judge(
     folder: &str,

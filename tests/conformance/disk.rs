@@ -58,7 +58,7 @@ async fn reads_return_what_was_written(env: Env) {
     let mut middle = [0; 4];
     assert_eq!(file.read_at(3, &mut middle).unwrap(), 4);
     assert_eq!(&middle, b"lo t");
-    // Reads and writes across page borders.
+    // Reads and writes across page boundaries.
     let long: Vec<u8> = (0..20_000u32).map(|i| i as u8).collect();
     file.write_at(4000, &long).unwrap();
     let mut back = vec![0; 20_000];

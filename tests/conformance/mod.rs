@@ -1,5 +1,5 @@
-//! The same tests for both worlds: the guarantees of `env` for disks and streams must hold in the simulated world and
-//! in the real one. Otherwise simulated trials would say nothing about the real system.
+//! Conformance tests: the guarantees of `env` for clocks, disks and streams must hold both in the simulator and on the
+//! real operating system. Otherwise a simulated trial would say nothing about the real system.
 //!
 //! Each claim is a function of an [`Env`]; [`both_worlds`] defines two tests for it, `real` and `sim`.
 #![allow(clippy::unwrap_used)] // The claims are tests, though not marked as such.
@@ -35,7 +35,7 @@ macro_rules! both_worlds {
 }
 use both_worlds;
 
-/// Runs a claim with one open file, so that files are closed and opened again all the time.
+/// Runs a claim with a limit of one open descriptor, so that files are constantly evicted and reopened.
 fn in_the_real_world<F: Future<Output = ()> + Send + 'static>(claim: fn(Env) -> F) {
     worlds::in_the_real_world(1, async |env| claim(env).await);
 }

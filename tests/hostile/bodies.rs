@@ -1,5 +1,5 @@
-//! Bad input of each kind, with checks of the result. The properties in this folder and the fuzz targets in
-//! `tests/fuzz` share this code.
+//! Feeds malformed input of each kind to the broker and checks the result. The property tests in this directory and the
+//! fuzz targets in `tests/fuzz` share this code.
 //!
 //! No input may cause a panic; each function asserts what else must hold.
 
@@ -51,8 +51,8 @@ pub fn request(key: i16, version: i16, correlation: i32, body: &[u8]) -> Bytes {
     bare_frame(key, version, correlation, &[head, body].concat())
 }
 
-/// Sends requests. The broker answers each one, closes the connection, or waits as long as the request permits. After
-/// that it still answers other clients.
+/// Sends requests. For each one, the broker must respond, close the connection, or wait no longer than the request
+/// allows. It must still serve other clients afterwards.
 pub fn requests(attempts: Vec<Attempt>) {
     simulated(&[], |ground| async move {
         let mut stranger = Stranger::open(&ground).await;
@@ -111,26 +111,26 @@ pub fn with_header(attributes: i16, count: i32, payload: &[u8]) -> Vec<u8> {
     batch
 }
 
-/// A change of the files in a data directory before a broker opens it.
+/// A mutation of a data directory, applied before a broker opens it.
 #[derive(Clone, Debug)]
 pub struct Edit {
-    /// The index of the file, modulo their number; an odd one counts only files with content.
+    /// The file's index, modulo the number of files. An odd index selects among non-empty files only.
     pub file: u8,
     pub change: Change,
 }
 
-/// A change. Positions are modulo the length of the file or batch.
+/// A mutation of one file. Positions are modulo the length of the file or batch.
 #[derive(Clone, Debug)]
 pub enum Change {
     /// Deletes the file, unless it is the last one.
     Remove,
-    /// Ends the file there.
+    /// Truncates the file.
     Cut { at: u16 },
     /// Inverts these bits of one byte.
     Flip { at: u16, bits: u8 },
-    /// Puts bytes between two others.
+    /// Inserts bytes.
     Insert { at: u16, bytes: Vec<u8> },
-    /// Gives the file another content.
+    /// Replaces the file's contents.
     Replace { bytes: Vec<u8> },
     /// Changes a batch of a log, or a snapshot, and corrects its checksum.
     Reseal { batch: u8, at: u16, bytes: Vec<u8> },
@@ -140,14 +140,14 @@ pub enum Change {
 
 type Files = Vec<(String, Vec<u8>)>;
 
-/// How the broker ended whose directory is used. After a clean shutdown the next start checks little of it.
+/// How the broker that wrote the directory stopped. After a clean shutdown, the next start validates little of it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Ended {
     Killed,
     Clean,
 }
 
-/// Starts a broker on the directory. It runs, reports what is wrong, or stops later because of it.
+/// Starts a broker on the mutated directory. It may run, fail with an error, or stop later, but must not panic.
 pub fn directory(ended: Ended, edits: &[Edit]) {
     static KILLED: OnceLock<Files> = OnceLock::new();
     static CLEAN: OnceLock<Files> = OnceLock::new();

@@ -1,4 +1,4 @@
-//! Connections that break the protocol, or misuse it without breaking it.
+//! Connections that violate the protocol, or abuse it without violating it.
 
 use std::time::Duration;
 

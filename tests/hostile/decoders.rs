@@ -1,7 +1,7 @@
-//! Properties of all decoders of foreign bytes: requests to a broker, batches, and a data directory.
+//! Property tests of everything that decodes untrusted bytes: requests, record batches and data directories.
 //!
-//! Some inputs are random bytes. Most are valid ones that were damaged: flipped bits, truncated ends, inserted pieces,
-//! and huge lengths and counts.
+//! Some inputs are random bytes. Most are mutations of valid ones: bit flips, truncations, insertions, and huge lengths
+//! and counts.
 
 use kafka_protocol::messages::{self, ApiKey, TopicName};
 use kafka_protocol::protocol::StrBytes;
@@ -81,7 +81,7 @@ fn codec() -> impl Strategy<Value = Compression> {
     prop::sample::select(Compression::ALL.to_vec())
 }
 
-/// Generates a batch as an honest producer builds it.
+/// Generates a valid batch.
 fn sound_batch() -> impl Strategy<Value = Vec<u8>> {
     (codec(), vec(vec(any::<u8>(), 0..40), 1..5)).prop_map(|(codec, values)| {
         let mut batch = BatchBuilder::new(codec, 1 << 16);
@@ -92,7 +92,7 @@ fn sound_batch() -> impl Strategy<Value = Vec<u8>> {
     })
 }
 
-/// Generates a damaged batch, half of the time with a valid checksum.
+/// Generates a corrupted batch, half of the time with a valid checksum.
 fn damaged_batch() -> impl Strategy<Value = Vec<u8>> {
     let edits = vec((any::<u16>(), prop_oneof![monstrous(), vec(any::<u8>(), 1..4)]), 0..4);
     prop_oneof![

@@ -1,4 +1,4 @@
-//! The setup of an attack: a broker, a machine for honest clients, and one for hostile clients.
+//! The fixture for an attack: a broker, a machine for well-behaved clients, and one for hostile clients.
 //!
 //! In the simulated world these are three machines, and waiting takes no real time. Over TCP all of them are one
 //! process on the loopback interface. After the attack the broker must still run, and must shut down without an error.
@@ -18,7 +18,7 @@ use crate::worlds::{in_a_world, in_the_real_world};
 /// The settings of a broker.
 pub type Pairs = &'static [(&'static str, &'static str)];
 
-/// The topic of the honest clients, with two partitions.
+/// The well-behaved clients' topic, with two partitions.
 pub const TOPIC: &str = "t";
 
 #[derive(Clone)]

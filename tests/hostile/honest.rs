@@ -1,4 +1,4 @@
-//! A producer and a consumer that run next to an attack, and the records that they must have at its end.
+//! A well-behaved producer and consumer that run during an attack, to check that it does not affect them.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
@@ -23,8 +23,8 @@ struct Progress {
     producer_is_done: AtomicBool,
 }
 
-/// Runs the attack while records are sent and read. Then every acknowledged record was read, once and in order, and
-/// none took long.
+/// Runs the attack while records are produced and consumed. Every acknowledged record must be consumed exactly once, in
+/// order and promptly.
 pub async fn beside_honest_clients(ground: &Ground, attack: impl Future<Output = ()>) {
     let progress = Progress::default();
     let attacked = async {

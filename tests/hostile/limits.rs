@@ -41,7 +41,7 @@ async fn fill(ground: &Ground) -> (Vec<Stranger>, Stranger, Outcome) {
 async fn at_max_connections_newcomers_wait_until_one_ends(ground: &Ground) {
     let (mut let_in, mut waiting, outcome) = fill(ground).await;
     assert_eq!(outcome, Outcome::Nothing);
-    // The two honest clients have connections too.
+    // The two well-behaved clients have connections too.
     assert!((5..12).contains(&let_in.len()), "{}", let_in.len());
     let_in.pop();
     assert_eq!(waiting.correlation(SOON).await, 5);
@@ -53,7 +53,7 @@ async fn at_max_connections_newcomers_wait_until_one_ends(ground: &Ground) {
 async fn an_address_with_all_its_connections_is_turned_away(ground: &Ground) {
     let (mut let_in, _, outcome) = fill(ground).await;
     assert_eq!(outcome, Outcome::Closed);
-    // Over TCP the two honest clients have the same address.
+    // Over TCP the two well-behaved clients have the same address.
     let expected = ground.pick(12..13, 5..12);
     assert!(expected.contains(&let_in.len()), "{}", let_in.len());
     let_in.pop();
@@ -77,7 +77,7 @@ async fn a_slow_client_is_not_idle(ground: &Ground) {
     assert!(lived >= Duration::from_secs(6), "{lived:?}");
 }
 
-/// Formerly one client that began a large request could stop all others, as with Kafka.
+/// Regression test: one client that started a large request used to be able to block all others, as it can in Kafka.
 async fn a_request_that_does_not_go_on_gives_way_to_others(ground: &Ground) {
     let large = bare_frame(9999, 0, 1, &[0; 99_988]);
     let mut hogs = Vec::new();
@@ -88,7 +88,7 @@ async fn a_request_that_does_not_go_on_gives_way_to_others(ground: &Ground) {
         Stranger::open(ground).await.ask(0, &ApiVersionsRequest::default()).await;
         hogs.push(hog);
     }
-    // Together they are larger than the memory.
+    // Together they exceed the memory limit for requests.
     assert_eq!(hogs[0].outcome(SOON).await, Outcome::Closed);
     assert_eq!(hogs[1].outcome(Duration::from_secs(1)).await, Outcome::Nothing);
 }

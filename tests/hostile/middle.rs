@@ -1,5 +1,5 @@
-//! A relay that damages frames between the project's clients and a broker. The clients see a hostile broker, and the
-//! broker sees hostile clients.
+//! A man-in-the-middle proxy that corrupts frames between Retrial's clients and a broker, so that each side sees a
+//! hostile peer.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -21,7 +21,7 @@ use super::ground::{Ground, env_of, node, serve};
 use super::honest::beside_honest_clients;
 use crate::worlds::in_a_world;
 
-/// One in so many frames is damaged.
+/// On average, one in this many frames is corrupted.
 const DAMAGE_EVERY: u32 = 6;
 const TOPIC: &str = "for-victims";
 
@@ -101,7 +101,7 @@ async fn consume(ground: &Ground, env: &Env) {
     }
 }
 
-/// Forwards all connections, and damages the frames of the victims' connections.
+/// Forwards all connections, and corrupts the frames of the victims' connections.
 async fn stand_between(env: Env, broker: Address, damaged: Arc<AtomicUsize>) {
     let mut listener = env.network.listen(Address::new("middle", 9092)).await.unwrap();
     for number in 0.. {
@@ -147,7 +147,7 @@ async fn pass_on(
     }
 }
 
-/// Damages a frame after its correlation id, so that most frames pass the first checks.
+/// Corrupts a frame after its correlation id, so that most frames pass the first checks.
 fn damage(mut bytes: BytesMut, rng: &mut ChaCha8Rng) -> BytesMut {
     const MONSTERS: [&[u8]; 4] = [
         &[0x7f, 255, 255, 255],

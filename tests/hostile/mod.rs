@@ -1,5 +1,6 @@
-//! Hostile clients: any bytes, sent in any way, get Kafka's response or a closed connection. The broker survives, its
-//! settings limit its memory, and honest clients lose no records at the same time.
+//! Hostile clients. Whatever bytes they send, and however they send them, they get Kafka's response or a closed
+//! connection. The broker must survive and stay within its memory limits, and well-behaved clients must lose no records
+//! meanwhile.
 #![allow(clippy::unwrap_used)] // The attacks are tests, though not marked as such.
 
 pub mod bodies;
@@ -11,7 +12,8 @@ mod limits;
 mod middle;
 mod stranger;
 
-/// Defines a module per attack, with a test in the simulated world and one over TCP. Honest clients run beside it.
+/// Defines a module per attack, with a test in the simulated world and one over TCP. Well-behaved clients run
+/// alongside.
 macro_rules! both_worlds {
     ($($attack:ident with $settings:expr;)*) => {$(
         mod $attack {

@@ -1,4 +1,4 @@
-//! A connection of a client that follows no rules.
+//! A raw connection of an untrusted client.
 
 use std::time::Duration;
 

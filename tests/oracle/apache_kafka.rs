@@ -1,4 +1,4 @@
-//! Starts Apache Kafka, to record its answers and to measure its speed.
+//! Starts Apache Kafka, to record its responses and to benchmark it.
 
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};

@@ -1,4 +1,4 @@
-//! Record batches as text, from answers and from the disk.
+//! Renders record batches as text, from responses and from disk.
 
 use bytes::Bytes;
 use retrial::kafka::protocol::batch::{Batch, Batches, EndTransactionMarker};

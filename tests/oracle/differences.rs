@@ -1,11 +1,11 @@
-//! The differences from Apache Kafka that are meant.
+//! The intended differences from Apache Kafka.
 
-/// Lines that may differ. One that no longer does is an error.
+/// Lines that are allowed to differ. An entry that no longer matches any difference is an error.
 pub struct Difference {
     pub case: &'static str,
-    /// A part of lines that only Apache Kafka has.
+    /// A substring of lines that appear only in Apache Kafka's transcript.
     pub kafka: Option<&'static str>,
-    /// A part of lines that only this broker has.
+    /// A substring of lines that appear only in this broker's transcript.
     pub here: Option<&'static str>,
     pub because: &'static str,
 }

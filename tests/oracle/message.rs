@@ -1,10 +1,11 @@
-//! Requests in few words: `message!(ListOffsetsTopic { name: "t", partitions: [..] })`.
+//! A compact syntax for requests: `message!(ListOffsetsTopic { name: "t", partitions: [..] })`.
 
 use bytes::Bytes;
 use kafka_protocol::messages::{BrokerId, GroupId, ProducerId, TopicName, TransactionalId};
 use kafka_protocol::protocol::StrBytes;
 
-/// Returns a message with these fields, and the defaults of all others. As in a struct, `name` stands for `name: name`.
+/// Returns a message with these fields, and the defaults of all others. As in a struct, `name` is short for `name:
+/// name`.
 macro_rules! message {
     ($type:ident { $($field:ident $(: $value:expr)?),* $(,)? }) => {{
         let mut message = $type::default();

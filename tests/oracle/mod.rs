@@ -1,15 +1,16 @@
-//! Apache Kafka as the oracle: requests whose answers were recorded once from a real Kafka, and are compared with the
-//! broker's.
+//! Differential tests with Apache Kafka as the oracle: its responses were recorded once, and this broker's are compared
+//! with them.
 //!
-//! `transcripts` has what Apache Kafka 4.4.0 answered. This records it again; the folder has the jars of a release:
+//! `transcripts` holds the responses of Apache Kafka 4.4.0. To record them again, point `RETRIAL_ORACLE` at the jars of
+//! a release:
 //!
 //! ```sh
 //! RETRIAL_ORACLE=kafka_2.13-4.4.0/libs cargo test --test tests oracle
 //! ```
 //!
-//! With `RETRIAL_CASE=share`, only the cases run that have the same broker as one with this word in its name.
+//! `RETRIAL_CASE=share` runs only the cases that share a broker with one whose name contains `share`.
 //!
-//! Differences that are meant stand in `differences.rs`, each with its reason.
+//! Intended differences are listed in `differences.rs`, each with its reason.
 
 mod apache_kafka;
 mod batches;

@@ -1,6 +1,6 @@
-//! Names in the place of values that differ between runs, such as topic ids and ports.
+//! Stable placeholders for values that differ between runs, such as topic ids and ports.
 
-/// Fields with ids, which get a name each, so that the same value has the same name everywhere.
+/// Id fields. Each distinct value gets its own placeholder, so that equal ids stay recognisable.
 const IDS: &[(&str, &str)] = &[
     ("topic_id", "topic"),
     ("cluster_id", "cluster"),
@@ -15,7 +15,7 @@ const IDS: &[(&str, &str)] = &[
     ("replica_directory_id", "directory"),
 ];
 
-/// Fields whose values differ between runs, and say nothing.
+/// Fields whose values differ between runs and are irrelevant.
 const VARYING: &[(&str, &str)] = &[
     ("transaction_start_time_ms", "<time>"),
     ("last_timestamp", "<time>"),
@@ -27,7 +27,7 @@ const VARYING: &[(&str, &str)] = &[
     ("usable_bytes", "<size>"),
 ];
 
-/// Values that mean "none", which say something by themselves.
+/// Values that mean "none". They are significant, so they are not replaced.
 const NONE: [&str; 5] = ["-1", "0", "None", "\"\"", "00000000-0000-0000-0000-000000000000"];
 
 /// True if the values of a field differ between runs.
@@ -35,7 +35,7 @@ pub fn varies(field: &str) -> bool {
     IDS.iter().chain(VARYING).any(|(name, _)| *name == field)
 }
 
-/// The names that values got, in the order in which they were met.
+/// The placeholders assigned so far, in order of first appearance.
 #[derive(Default)]
 pub struct Names {
     given: Vec<(String, String)>,
@@ -56,7 +56,7 @@ impl Names {
         if NONE.contains(&value) {
             return value.into();
         }
-        // Some messages of Kafka have its own object of the request, with an address in memory.
+        // Some of Kafka's error messages print its request object, including a memory address.
         if value.starts_with("\"Request Request(") {
             return "\"\"".into();
         }
@@ -72,7 +72,7 @@ impl Names {
         }
     }
 
-    /// Returns the name of a value of that kind.
+    /// Returns the placeholder for a value of that kind.
     pub fn name(&mut self, kind: &str, value: &str) -> String {
         if let Some((_, name)) = self.given.iter().find(|(given, _)| given == value) {
             return name.clone();
@@ -84,7 +84,7 @@ impl Names {
         name
     }
 
-    /// Replaces what has a name inside of a longer text. Short values could also mean something else there.
+    /// Replaces known values inside a longer text, except short ones, which could match by accident.
     pub fn within(&self, text: &str) -> String {
         let mut text = text.to_owned();
         for (value, name) in &self.given {

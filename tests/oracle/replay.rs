@@ -29,7 +29,7 @@ fn the_broker_answers_as_apache_kafka() {
         offered.extend(prepare(&server));
         for (name, case) in group.cases {
             let mut session = Session::new(&server);
-            // A case that stops shows how far it came, and the others still run.
+            // A case that panics still shows its transcript so far, and the other cases still run.
             if catch_unwind(AssertUnwindSafe(|| case(&mut session))).is_err() {
                 problems += &format!("{name} stopped\n");
             }
@@ -53,7 +53,7 @@ fn the_broker_answers_as_apache_kafka() {
     assert!(problems.is_empty(), "- Apache Kafka, + this broker\n{problems}");
 }
 
-/// Waits until the broker has all that a first request would have to wait for. Returns the APIs and versions on offer.
+/// Warms the broker up, so that no case has to wait for its initialisation. Returns the advertised APIs and versions.
 fn prepare(server: &Server) -> Vec<(i16, i16)> {
     let mut session = Session::new(server);
     let offer = session.quietly(0, &ApiVersionsRequest::default());
@@ -66,14 +66,14 @@ fn prepare(server: &Server) -> Vec<(i16, i16)> {
     let init = message!(InitProducerIdRequest { transactional_id: None });
     session.until(4, &init, |answer| answer.error_code == 0);
     let versions = offer.api_keys.iter().flat_map(|api| {
-        // Produce is offered from version 0 on, and served from 3 on.
+        // Produce is advertised from version 0, but served only from version 3.
         let least = if api.api_key == ApiKey::Produce as i16 { 3 } else { api.min_version };
         (least..=api.max_version).map(|version| (api.api_key, version))
     });
     versions.collect()
 }
 
-/// Returns the lines that differ from Kafka's without a reason, and the reasons that no line has.
+/// Returns the unexplained differences from Kafka's transcript, and the intended differences that did not occur.
 fn compare(case: &str, kafka: &str, got: &str) -> String {
     let (old, new): (Vec<_>, Vec<_>) = (kafka.lines().collect(), got.lines().collect());
     let changes = capture_diff_slices(Algorithm::Myers, &old, &new);

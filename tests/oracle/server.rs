@@ -7,11 +7,11 @@ use tempfile::TempDir;
 use super::apache_kafka;
 use crate::{clients::program, serve::process::Served};
 
-/// A kind of broker: its listener, and settings that both know.
+/// A broker setup: its listener, and settings that both implementations support.
 pub struct Setup {
     pub listener: &'static str,
     pub settings: &'static [(&'static str, &'static str)],
-    /// A user who may do everything, with the password.
+    /// A super user's name and password.
     pub login: Option<(&'static str, &'static str)>,
 }
 

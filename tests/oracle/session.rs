@@ -1,4 +1,4 @@
-//! One case's talk with a broker, and its transcript.
+//! One case's connections to a broker, and the transcript of its requests.
 
 use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ use uuid::Uuid;
 use super::{batches, message::message, names::Names, server::Server, text};
 use crate::clients::recorder::read_frame;
 
-/// The time limit for an answer, and for a change of the broker's state.
+/// The timeout for a response, and for a change of the broker's state.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 pub struct Session<'a> {
@@ -35,12 +35,12 @@ pub struct Session<'a> {
     pub asked: BTreeSet<(i16, i16)>,
 }
 
-/// A request that can be shown, and whose answer has defaults.
+/// A request that can be printed, and whose response has a default value.
 pub trait Printable: Request<Response: Debug + Default> + Debug {}
 
 impl<R: Request<Response: Debug + Default> + Debug> Printable for R {}
 
-/// A request whose answer was not read yet.
+/// A request whose response has not been read yet.
 pub struct Sent<R> {
     connection: usize,
     correlation: i32,
@@ -70,13 +70,13 @@ impl<'a> Session<'a> {
         self.transcript
     }
 
-    /// Closes all connections. New ones log in as this user, or do not log in.
+    /// Closes all connections. New ones authenticate as this user, or not at all.
     pub fn log_in(&mut self, login: Option<(&'static str, &'static str)>) {
         self.login = login;
         self.connections.clear();
     }
 
-    /// Writes a headline for the following requests.
+    /// Writes a heading for the following requests.
     pub fn about(&mut self, what: &str) {
         self.transcript += &format!("\n# {what}\n");
     }
@@ -85,7 +85,7 @@ impl<'a> Session<'a> {
         self.transcript += &format!("{line}\n");
     }
 
-    /// Sends a request in each version that has its fields. Versions with the same answer share a line.
+    /// Sends a request in every version that supports its fields. Versions with identical responses share a line.
     pub fn ask_all<R: Printable>(&mut self, request: &R) -> R::Response {
         let (mut answers, mut last) = (Vec::<(i16, i16, String)>::new(), R::Response::default());
         for version in R::VERSIONS.min..=R::newest_version() {
@@ -110,14 +110,14 @@ impl<'a> Session<'a> {
         last
     }
 
-    /// Sends a request in one version. Without an answer it returns the defaults.
+    /// Sends a request in one version. Returns a default response if none arrives.
     pub fn ask<R: Printable>(&mut self, version: i16, request: &R) -> R::Response {
         let answer = self.exchange(version, request);
         self.write(version, request, answer.as_ref());
         answer.unwrap_or_default()
     }
 
-    /// Sends a request over another connection and does not wait for its answer.
+    /// Sends a request on another connection without waiting for its response.
     pub fn send<R: Printable>(&mut self, connection: usize, version: i16, request: R) -> Sent<R> {
         let correlation = self.transmit(connection, version, &request);
         Sent { connection, correlation, version, request }
@@ -131,7 +131,7 @@ impl<'a> Session<'a> {
         answer.unwrap_or_default()
     }
 
-    /// Sends bytes, and writes how the answer begins, or that the connection is closed.
+    /// Sends raw bytes, and records the start of the response, or that the connection was closed.
     pub fn raw(&mut self, what: &str, body: &[u8]) {
         let length = u32::try_from(body.len()).unwrap().to_be_bytes();
         self.stream(0).write_all(&[&length, body].concat()).unwrap();
@@ -141,12 +141,12 @@ impl<'a> Session<'a> {
         self.transcript += &format!("{what}\n  {answer}\n");
     }
 
-    /// Sends a request that the transcript does not show, and returns its answer.
+    /// Sends a request without recording it in the transcript, and returns its response.
     pub fn quietly<R: Printable>(&mut self, version: i16, request: &R) -> R::Response {
         self.until(version, request, |_| true)
     }
 
-    /// Repeats a request, which the transcript does not show, until its answer is as expected.
+    /// Repeats a request, without recording it, until its response is as expected.
     pub fn until<R: Printable>(
         &mut self,
         version: i16,
@@ -194,8 +194,8 @@ impl<'a> Session<'a> {
         self.until(12, &request, |answer| answer.topics[0].error_code == 0).topics[0].topic_id
     }
 
-    /// Writes the batches of a partition on the disk, once no segment is called `.cleaned` or `.swap`. Clients read a
-    /// cleaned segment shortly before its files have their own names.
+    /// Records a partition's batches on disk, once no `.cleaned` or `.swap` files are left. Clients can read a cleaned
+    /// segment shortly before its files get their final names.
     pub fn disk(&mut self, partition: &str) {
         let directory = self.server.data.join(partition);
         let has_kind = |file: &PathBuf, kind| file.extension().is_some_and(|its| its == kind);

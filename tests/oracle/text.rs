@@ -1,4 +1,4 @@
-//! Messages as text: the `Debug` form of `kafka-protocol`'s types, without what says nothing.
+//! Messages as text: the `Debug` form of `kafka-protocol`'s types, without the noise.
 //!
 //! Fields that are 0, false, null, an empty text or a default id are left out, and so are the names of types.
 
@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::batches;
 use super::names::{self, Names};
 
-/// Default values, which transcripts leave out. Brokers answer the last one if a request did not ask for the allowed
+/// Default values, which transcripts omit. The last is what brokers return if a request did not ask for authorized
 /// operations.
 const EMPTY: [&str; 6] =
     ["0", "false", "None", "\"\"", "00000000-0000-0000-0000-000000000000", "-2147483648"];
@@ -53,7 +53,7 @@ fn tidy(value: &mut Value, field: &str, names: &mut Names) {
             });
         }
         Value::List(values) => {
-            // Kafka takes many of them out of hash maps.
+            // Kafka's order often comes from a hash map.
             values.sort_by_cached_key(|value| order(value, ""));
             values.iter_mut().for_each(|value| tidy(value, field, names));
         }
@@ -66,8 +66,8 @@ fn tidy(value: &mut Value, field: &str, names: &mut Names) {
     }
 }
 
-/// Returns the key by which lists are sorted: the text of all fields that are the same in each run. Plain values stay in
-/// their order, because that of replicas says something.
+/// Returns the sort key of a list element: the text of all fields that are stable between runs. Lists of plain values
+/// are not sorted, because the order of replicas is significant.
 fn order(value: &Value, field: &str) -> String {
     match value {
         Value::Fields(fields) => {

@@ -1,4 +1,5 @@
-//! A cluster whose nodes run in processes of their own: one is struck while the others go on.
+//! A cluster whose nodes run in separate processes, so that a fault can be injected into one while the others keep
+//! running.
 
 use std::{thread, time::Duration};
 
@@ -10,11 +11,11 @@ use super::process::{Served, Starting, prepare_apart, refused_in};
 
 const AT_ONCE: [&str; 2] = ["--set", "group.initial.rebalance.delay.ms=0"];
 
-/// No broker's index.
+/// An index that matches no broker.
 const NOBODY: usize = 3;
 
-/// Waits until another broker than `last` leads the topic's only partition, as the broker after `last` knows it. Returns
-/// the leader's index.
+/// Waits until a broker other than `last` leads the topic's only partition, according to the next broker's metadata.
+/// Returns the leader's index.
 async fn next_leader(env: &Env, brokers: &[Served; 3], last: usize) -> usize {
     let topic = TopicName::from(TOPIC);
     loop {
@@ -65,7 +66,7 @@ fn a_cluster_goes_on_while_its_leader_is_killed_and_while_it_is_cut_off() {
     brokers.iter().for_each(|broker| broker.signal(Signal::TERM));
 }
 
-/// Formerly the signal ended a node that was starting.
+/// Regression test: the signal used to kill a node that was still starting.
 #[test]
 #[cfg(target_os = "linux")]
 fn a_node_can_be_cut_off_from_its_first_moment() {
@@ -77,7 +78,7 @@ fn a_node_can_be_cut_off_from_its_first_moment() {
     assert_eq!(starting.complaint(), "partitioned from the other nodes until SIGUSR2\n");
     starting.signal(Signal::USR2);
     assert_eq!(starting.complaint(), "reconnected to the other nodes\n");
-    // Until its node has started, it has nothing to stop in good order.
+    // A graceful shutdown is only possible once the node has installed its signal handler.
     starting.wait_for_handler(Signal::TERM);
     assert_eq!(starting.stop().0, Some(0));
 }

@@ -37,7 +37,7 @@ pub async fn create_topic(env: &Env, bootstrap: &[Address], partitions: i32, rep
     assert_eq!(created[&TopicName::from(TOPIC)], Ok(()));
 }
 
-/// Returns a producer that gives up a record soon after its broker has died.
+/// Returns a producer whose sends time out soon after its broker has died.
 pub fn producer(env: &Env, bootstrap: &[Address]) -> Producer {
     let soon =
         [("linger.ms", "0"), ("request.timeout.ms", "1000"), ("delivery.timeout.ms", "1000")];

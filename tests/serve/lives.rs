@@ -67,7 +67,8 @@ fn every_record_acknowledged_after_its_sync_survives_a_kill() {
     assert!(lost.is_empty(), "{lost:?}");
 }
 
-/// Formerly a broker waited until the session of its killed process ended, with an open port that did not answer.
+/// Regression test: a restarted broker used to wait for its killed process's session to expire, with a port that was
+/// open but unresponsive.
 #[test]
 fn a_killed_cluster_serves_again_without_waiting_for_the_sessions_of_its_brokers() {
     let endless = ["--set", "broker.session.timeout.ms=1000000"];
@@ -110,8 +111,8 @@ fn three_brokers_share_a_topic_and_keep_their_places_over_a_restart() {
     });
 }
 
-/// Formerly new brokers were controllers at once, outvoted the old one, and the cluster had lost its topics. The limit
-/// of connections is for clients alone: nodes of one process have one address.
+/// Regression test: new brokers used to become voters immediately and outvote the old one, so the cluster lost its
+/// topics. Also, the connection limit must apply only to clients, because the nodes of one process share an address.
 #[test]
 fn a_cluster_that_gets_more_brokers_keeps_its_topics() {
     let data = tempfile::tempdir().unwrap();
@@ -154,8 +155,8 @@ fn a_start_without_a_controller_refuses_clients_and_ends_with_the_reason() {
     assert_eq!(waiting.end(), (Some(1), String::new()));
 }
 
-/// Formerly connections had no limit: the next topic's log could not open a file, and the broker stopped. With more
-/// connections than these, some would wait for ever for a place in the backlog.
+/// Regression test: connections used to be unlimited, so the next topic's log ran out of descriptors and the broker
+/// stopped. With more connections than these, some would wait forever for a place in the backlog.
 #[test]
 fn a_flood_of_connections_leaves_files_for_the_logs() {
     let served = Served::start_with_files(100, &[]);
@@ -174,7 +175,8 @@ fn a_flood_of_connections_leaves_files_for_the_logs() {
     served.stop();
 }
 
-/// Formerly one address could take all connections of a listener, and keep them for `connections.max.idle.ms`.
+/// Regression test: one address used to be able to take all of a listener's connections, and keep them for
+/// `connections.max.idle.ms`.
 #[test]
 fn silent_connections_of_one_address_do_not_lock_others_out() {
     let listen = ["--listen", "0.0.0.0:0", "--advertise", "127.0.0.1"];
@@ -225,7 +227,7 @@ fn clients_are_told_the_advertised_host_with_the_bound_port() {
     assert_eq!(brokers[0].address.host, "localhost");
 }
 
-/// Formerly 2,497 acknowledged records were cut off after a damaged byte, and nothing was said.
+/// Regression test: 2,497 acknowledged records were once truncated after a corrupt byte, without any message.
 #[test]
 fn records_that_are_cut_off_behind_damage_are_reported() {
     let data = tempfile::tempdir().unwrap();

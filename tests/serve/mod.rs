@@ -1,5 +1,5 @@
-//! `retrial serve` through its binary: signals, directories, refusals, and the data after a restart. The operating
-//! system chooses the ports. Tests wait for output of the process, never for a fixed time.
+//! `retrial serve` through its binary: signals, directories, startup errors, and the data after a restart. The
+//! operating system chooses the ports. Tests wait for output of the process, never for a fixed time.
 
 mod apart;
 mod client;

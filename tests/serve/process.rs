@@ -1,4 +1,4 @@
-//! The program as a process: starting it, reading its output, sending signals, waiting for its end.
+//! Drives the `retrial` binary: starting it, reading its output, sending signals and waiting for it to exit.
 
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ fn command(args: &[&str]) -> Command {
     command
 }
 
-/// Returns the command in a process that may open that many files.
+/// Wraps the command so that it runs with this limit on open files.
 fn with_files(files: u32, command: Command) -> Command {
     let mut shell = Command::new("sh");
     shell.args(["-c", &format!("ulimit -n {files}; exec \"$0\" \"$@\"")]);
@@ -26,7 +26,7 @@ fn with_files(files: u32, command: Command) -> Command {
     shell
 }
 
-/// Prepares a directory for nodes in processes of their own, and returns the text that says how to run them.
+/// Formats a directory for nodes in separate processes, and returns the printed instructions for running them.
 pub fn prepare_apart(data: &Path, args: &[&str]) -> String {
     let args = [&["--data", data.to_str().unwrap(), "--separate-processes"], args].concat();
     let output = command(&args).output().unwrap();
@@ -99,7 +99,7 @@ impl Served {
         (self.child.wait().unwrap().code(), rest)
     }
 
-    /// Stops the server with SIGTERM and checks its controlled shutdown.
+    /// Stops the server with SIGTERM and checks that it shuts down gracefully.
     pub fn stop(self) {
         self.signal(Signal::TERM);
         let (code, said) = self.end();
@@ -147,7 +147,7 @@ impl Starting {
         kill_process(Pid::from_child(&self.child), signal).unwrap();
     }
 
-    /// Waits until the process listens to a signal.
+    /// Waits until the process has installed a handler for the signal.
     pub fn wait_for_handler(&self, signal: Signal) {
         let status = format!("/proc/{}/status", self.child.id());
         let caught = || {

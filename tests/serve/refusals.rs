@@ -1,4 +1,4 @@
-//! Reasons for a server not to start, and its messages.
+//! Startup errors of `retrial serve`, and their messages.
 
 use std::{fs, path::Path};
 
@@ -86,7 +86,7 @@ fn formatted(fixture: &str) -> tempfile::TempDir {
     data
 }
 
-/// Formerly the broker waited for ever, because its controller refused to register it.
+/// Regression test: the broker used to wait forever, because its controller rejected its registration.
 #[test]
 fn data_in_the_format_of_a_newer_kafka_than_4_4_is_refused() {
     Served::start_in(formatted("formatted-by-kafka-4.4").path(), 1, &[]).stop();

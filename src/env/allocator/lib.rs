@@ -1,9 +1,8 @@
-//! The allocator of the `retrial` program and of its tests, because trials make many small allocations. With it they
-//! take a tenth less CPU time.
+//! The global allocator (mimalloc) of the `retrial` binary and its tests. Trials make many small allocations, and use
+//! about 10 % less CPU time with it.
 //!
-//! A program gets it with `use retrial_allocator as _;`. The library does not use it, so that programs with an allocator
-//! of their own can be built against the library. It has a crate of its own because it must be optimised where the
-//! program is not.
+//! A binary opts in with `use retrial_allocator as _;`. The library does not, so that it can be linked into programs
+//! that bring their own allocator. This is a separate crate so that it is optimised even where the binary is not.
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

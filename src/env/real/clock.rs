@@ -1,5 +1,5 @@
 //! The operating system's clocks, and tokio's timers.
-// The ban on real time points to this file.
+// Clippy's ban on real time directs everyone else to this file.
 #![allow(clippy::disallowed_methods)]
 
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -24,7 +24,7 @@ impl Clock for RealClock {
 
     fn wall_time(&self) -> WallTime {
         let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH);
-        // A clock before 1970 was never set; it reads as the epoch.
+        // A clock before 1970 has never been set, so report the epoch.
         WallTime(since_epoch.map_or(0, |elapsed| elapsed.as_millis() as i64))
     }
 

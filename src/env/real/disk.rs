@@ -16,8 +16,8 @@ use {
 
 use super::open_files::{HeldFile, OpenFiles};
 
-/// The file that a process locks while it uses the directory; Kafka locks a file of this name too. It does not appear
-/// in the node's lists of files.
+/// The lock file that guards the directory against concurrent use; Kafka uses the same name. Hidden from directory
+/// listings.
 const LOCK: &str = ".lock";
 
 pub(super) struct RealDisk {
@@ -27,8 +27,8 @@ pub(super) struct RealDisk {
 }
 
 impl RealDisk {
-    /// Opens and locks the directory. Fails with `ResourceBusy` while another process, or another disk of this one,
-    /// uses it. At most `open_files` files stay open.
+    /// Opens and locks the directory, keeping at most `open_files` descriptors open. Fails with `ResourceBusy` if
+    /// another process, or another disk in this process, holds the lock.
     pub(crate) fn new(root: PathBuf, open_files: usize) -> io::Result<Self> {
         fs::create_dir_all(&root)?;
         let root = std::path::absolute(root)?;
@@ -46,7 +46,7 @@ impl RealDisk {
         }
     }
 
-    /// Returns the path below the data directory.
+    /// Resolves a path against the data directory.
     fn locate(&self, path: &str) -> io::Result<PathBuf> {
         match path {
             "" => Ok(self.root.clone()),
@@ -55,7 +55,7 @@ impl RealDisk {
     }
 }
 
-/// Refuses the data directory itself, and a path that might lead out of it.
+/// Rejects the data directory itself, and any path that could escape from it.
 fn entry(path: &str) -> io::Result<&str> {
     if path.split('/').any(|part| matches!(part, "" | "." | "..")) {
         return Err(io::Error::new(ErrorKind::InvalidInput, format!("{path}: not a path")));
@@ -160,7 +160,7 @@ impl File for RealFile {
                 Ok(rustix::fs::sendfile(&*stream, &*file, Some(&mut { position }), len)?)
             });
             match sent {
-                // The socket's buffer is full. The next look at it waits.
+                // The socket buffer is full. The next `poll_write_ready` returns `Pending`.
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 sent => return Some(Poll::Ready(sent)),
             }

@@ -1,8 +1,8 @@
-//! The owner's name in a certificate as text, like `CN=alice,O=example` (RFC 2253, Java's `X500Principal.getName`).
+//! Formats the subject of a certificate, such as `CN=alice,O=example` (RFC 2253, Java's `X500Principal.getName`).
 
 use std::fmt::Write;
 
-/// Object identifiers with a keyword, as DER has them.
+/// DER-encoded object identifiers that have a keyword in RFC 2253.
 const KEYWORDS: [(&[u8], &str); 9] = [
     (&[0x55, 4, 3], "CN"),
     (&[0x55, 4, 6], "C"),
@@ -22,7 +22,7 @@ const UTF8_STRING: u8 = 0x0c;
 const PRINTABLE_STRING: u8 = 0x13;
 const IA5_STRING: u8 = 0x16;
 
-/// Returns the text of a DER name, whose outer sequence may be missing; `None` if it is damaged.
+/// Formats a DER-encoded name, with or without its outer SEQUENCE. Returns `None` if it is malformed.
 pub(crate) fn to_text(name: &[u8]) -> Option<String> {
     let mut rest = name;
     if name.first() == Some(&SEQUENCE) {
@@ -64,18 +64,18 @@ fn attribute(mut pair: &[u8]) -> Option<String> {
     })
 }
 
-/// An element of DER, with and without its head.
+/// A DER element, with and without its tag and length.
 struct Element<'a> {
     whole: &'a [u8],
     content: &'a [u8],
 }
 
-/// Reads an element of that kind.
+/// Reads one element, which must have this tag.
 fn take<'a>(input: &mut &'a [u8], tag: u8) -> Option<Element<'a>> {
     let (&[found, short], mut rest) = input.split_first_chunk::<2>()?;
     let length = match short {
         0..=0x7f => usize::from(short),
-        // So many bytes of length follow. No name needs more than two.
+        // Long form: the low bits give the number of length bytes. No name needs more than two.
         0x81 | 0x82 => {
             let (digits, after) = rest.split_at_checked(usize::from(short & 0x7f))?;
             rest = after;
@@ -89,7 +89,7 @@ fn take<'a>(input: &mut &'a [u8], tag: u8) -> Option<Element<'a>> {
     (found == tag).then_some(Element { whole, content })
 }
 
-/// Returns an object identifier as numbers, like `1.2.840`.
+/// Formats an object identifier in dotted notation, such as `1.2.840`.
 fn dotted(id: &[u8]) -> Option<String> {
     let mut numbers = Vec::new();
     let mut number = 0_u64;
@@ -143,7 +143,7 @@ mod tests {
         assert_eq!(to_text(&name).as_deref(), Some(expected));
         assert_eq!(to_text(&element(0x30, &name)).as_deref(), Some(expected));
         for end in 1..name.len() {
-            // It never panics, whatever is cut off.
+            // Truncated input must never cause a panic.
             to_text(&name[..end]);
         }
         assert_eq!(to_text(&name[1..]), None);

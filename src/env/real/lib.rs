@@ -1,7 +1,16 @@
-//! The real world: `env` on tokio and `std::fs`.
+//! The production implementation of `retrial-env`, on tokio and `std::fs`.
 //!
-//! The only module that names `tokio::{net, time, task}` and `std::{fs, time}`. It needs a tokio runtime with time and
-//! I/O enabled, which its caller creates.
+//! This is the only part of the broker that uses `tokio::{net, time, task}` and `std::{fs, time}` directly. The caller
+//! must provide a tokio runtime with time and I/O enabled.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `machine` | [`env()`], which assembles the parts below |
+//! | `clock`, `tasks` | system clocks, timers and tasks |
+//! | `disk`, `open_files` | the data directory, with a bounded cache of file descriptors |
+//! | `network` | TCP |
+//! | `nodes` | private connections between the nodes of a cluster, in-process or over Unix sockets |
+//! | `tls`, `distinguished_name` | TLS listeners, and certificate subjects in Java's format |
 
 mod clock;
 mod disk;

@@ -1,4 +1,4 @@
-//! The present process as a machine of the real world.
+//! Builds the environment of the current process.
 
 use std::{io, path::PathBuf, sync::Arc};
 
@@ -7,12 +7,14 @@ use retrial_env::{Env, Rng};
 
 use super::{clock, disk, network, tasks, tasks::OnPanic};
 
-/// Returns the process's view of the real world. `data_dir` is created if missing, and locked; the disk is inside it.
-/// The disk keeps at most `open_files` files open. `seed` starts the random streams: the caller draws it from the
-/// operating system.
+/// Returns the environment of this process. The disk is rooted at `data_dir`, which is created if missing and then
+/// locked, and keeps at most `open_files` descriptors open. `seed` seeds the random streams; see [`draw_seed`].
 ///
 /// A panic in a spawned task is a bug that leaves the process in an unknown state. `on_panic` is called once per panic
-/// with the task's name, and must end the process.
+/// with the task's name, and must terminate the process.
+///
+/// # Errors
+/// `ResourceBusy` if `data_dir` is locked already, or any error from creating it.
 pub fn env(data_dir: PathBuf, open_files: usize, seed: u64, on_panic: OnPanic) -> io::Result<Env> {
     Ok(Env {
         clock: Arc::new(clock::RealClock::new()),
@@ -23,7 +25,7 @@ pub fn env(data_dir: PathBuf, open_files: usize, seed: u64, on_panic: OnPanic) -
     })
 }
 
-/// Draws a seed for the random streams of a real machine from the operating system.
+/// Returns a seed from the operating system's entropy source.
 pub fn draw_seed() -> io::Result<u64> {
     rand::rngs::SysRng.try_next_u64().map_err(io::Error::other)
 }

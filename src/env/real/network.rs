@@ -7,7 +7,7 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use super::nodes;
 
-/// Connections that may wait to be accepted, as with tokio's own `bind`.
+/// The listen(2) backlog; the same as in tokio's own `bind`.
 const BACKLOG: u32 = 1024;
 
 pub(super) struct RealNetwork;
@@ -28,12 +28,12 @@ impl Network for RealNetwork {
     }
 }
 
-/// Binds a socket, which refuses connections until it listens. Returns the address with the real port.
+/// Binds a socket without listening, so connections are still refused. Returns the address with the actual port.
 async fn bind(address: Address) -> io::Result<(TcpSocket, Address)> {
     let mut failure = io::Error::other("the host has no address");
     for target in tokio::net::lookup_host((&*address.host, address.port)).await? {
         let socket = if target.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-        // Connections of the previous process may still end.
+        // Connections of the previous process may still be in TIME_WAIT.
         socket.set_reuseaddr(true)?;
         match socket.bind(target) {
             Ok(()) => {
@@ -51,20 +51,20 @@ fn listen(socket: TcpSocket, address: Address) -> io::Result<Box<dyn Listener>> 
     Ok(Box::new(RealListener { listener, address }))
 }
 
-/// A network with addresses that are bound from the start. A broker that needs its own addresses can then be created
-/// after its ports are known. Connections are refused until the first `listen` on such an address.
+/// A network whose addresses can be bound in advance, so that a broker's ports are known before the broker is created.
+/// Connections to such an address are refused until the first `listen` on it.
 pub struct BoundNetwork {
     sockets: Lock<Vec<(TcpSocket, Address)>>,
     nodes: Arc<dyn Network>,
 }
 
 impl BoundNetwork {
-    /// Returns a network that also reaches the other nodes of the cluster, through `nodes`.
+    /// Returns a network that routes connections to the cluster's other nodes through `nodes`.
     pub fn beside(nodes: Arc<dyn Network>) -> Self {
         BoundNetwork { sockets: Lock::default(), nodes }
     }
 
-    /// Binds the address, and returns it with the real port; port 0 takes a free one.
+    /// Binds the address and returns it with the actual port. Port 0 picks a free one.
     pub async fn bind(&self, address: Address) -> io::Result<Address> {
         let (socket, address) = bind(address).await?;
         let mut sockets = self.sockets.lock();
@@ -106,7 +106,7 @@ impl Listener for RealListener {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<(Stream, Address)>> {
         Box::pin(async move {
             let (stream, peer) = self.listener.accept().await?;
-            // A client has one address, whether the listener is bound for IPv4 or IPv6.
+            // Unmap IPv4-mapped addresses, so that a client has the same address on IPv4 and IPv6 listeners.
             let peer = Address::new(peer.ip().to_canonical().to_string(), peer.port());
             Ok((without_delay(stream)? as Stream, peer))
         })

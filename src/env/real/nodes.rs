@@ -1,7 +1,7 @@
 //! Connections between the nodes of one cluster, which clients cannot open.
 //!
-//! Nodes of one process connect within it. Nodes in processes of their own connect over sockets in the cluster's data
-//! directory; only the user to whom the sockets belong may open them, so nodes need no passwords.
+//! Nodes in the same process use in-memory pipes. Nodes in separate processes use Unix domain sockets in the cluster's
+//! data directory. Only the sockets' owner may connect to them, so nodes do not need to authenticate.
 
 use std::io::{self, ErrorKind};
 use std::task::{Context, Poll, ready};
@@ -12,10 +12,10 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{mpsc, watch};
 
-/// The host of nodes' addresses. No machine has such a name.
+/// The pseudo host name that marks an address as a node's.
 const HOST: &str = "nodes";
 
-/// Returns where the other nodes reach the node with this id.
+/// Returns the address at which other nodes reach the node with this id.
 pub fn node_address(id: u16) -> Address {
     Address::new(HOST, id)
 }
@@ -24,12 +24,12 @@ pub(super) fn is_of_node(address: &Address) -> bool {
     address.host == HOST
 }
 
-/// Bytes that a connection holds in each direction until they are read.
+/// The buffer size of each direction of an in-process connection.
 const BUFFER_BYTES: usize = 256 * 1024;
-/// Connections that may wait to be accepted.
+/// The maximum number of connections waiting to be accepted.
 const BACKLOG: usize = 1024;
 
-/// A connection with the address of its other end.
+/// A connection and its peer's address.
 type Accepted = (Stream, Address);
 
 /// Connects the nodes of one process.
@@ -90,23 +90,26 @@ impl Listener for ProcessListener {
     }
 }
 
-/// The longest path of a socket that every system allows (`sun_path` of macOS, with the zero at its end).
+/// The longest portable socket path: the size of `sun_path` on macOS, less the terminating NUL.
 const LONGEST_PATH: usize = 103;
 
 fn socket(id: u16) -> String {
     format!("node-{id}.socket")
 }
 
-/// Connects one node with those in other processes of this machine.
+/// Connects one node to nodes in other processes on this machine.
 ///
-/// The node can be cut off from them, as a broken cable would do: connections stay open, and no byte passes.
+/// It can simulate a network partition that isolates the node: connections stay open, but no bytes get through.
 pub struct NodeSockets {
     directory: PathBuf,
     is_connected: watch::Sender<bool>,
 }
 
 impl NodeSockets {
-    /// Fails if the directory's path is too long for sockets.
+    /// Creates a network whose sockets are in `directory`.
+    ///
+    /// # Errors
+    /// `InvalidInput` if the socket paths would not fit into `sun_path`.
     pub fn new(directory: PathBuf) -> io::Result<Self> {
         let longest = LONGEST_PATH - socket(u16::MAX).len() - 1;
         if directory.as_os_str().len() > longest {
@@ -117,7 +120,7 @@ impl NodeSockets {
         Ok(NodeSockets { directory, is_connected: watch::channel(true).0 })
     }
 
-    /// Cuts the node off from all others, or connects it again.
+    /// Isolates the node from all others, or heals that network partition.
     pub fn set_connected(&self, is_connected: bool) {
         self.is_connected.send_replace(is_connected);
     }
@@ -126,8 +129,8 @@ impl NodeSockets {
         self.directory.join(socket(address.port))
     }
 
-    /// The previous process of the node may have left its socket. It has ended, because this one has locked the node's
-    /// data directory.
+    /// Removes any stale socket first. The process that left it must have exited, because this one holds the lock on
+    /// the node's data directory.
     fn bind(&self, address: Address) -> io::Result<Box<dyn Listener>> {
         let path = self.path(&address);
         match fs::remove_file(&path) {
@@ -153,7 +156,7 @@ impl Network for NodeSockets {
             std::future::poll_fn(|context| link.poll_connected(context)).await;
             match UnixStream::connect(path).await {
                 Ok(stream) => Ok(Box::new(Cut::new(stream, &link)) as Stream),
-                // The node has never run.
+                // There is no socket because the node has never run.
                 Err(error) if error.kind() == ErrorKind::NotFound => {
                     Err(ErrorKind::ConnectionRefused.into())
                 }
@@ -182,10 +185,10 @@ impl Listener for SocketListener {
     }
 }
 
-/// Tells one direction of a connection when bytes may pass.
+/// Gates one direction of a connection while the node is isolated.
 struct Link {
     is_connected: watch::Receiver<bool>,
-    /// Set while the node is cut off.
+    /// Set while the node is isolated.
     waiting: Option<BoxFuture<'static, ()>>,
 }
 
@@ -204,7 +207,7 @@ impl Link {
                 None if *self.is_connected.borrow() => return Poll::Ready(()),
                 None => {
                     let mut is_connected = self.is_connected.clone();
-                    // The sender lives as long as the node's network. Without it nothing waits.
+                    // The sender lives as long as the node's network. Once it is dropped, there is nothing to wait for.
                     let wait = async move { drop(is_connected.wait_for(|is| *is).await) };
                     self.waiting = Some(Box::pin(wait));
                 }
@@ -213,7 +216,7 @@ impl Link {
     }
 }
 
-/// A connection that stands still while its node is cut off.
+/// A connection that stalls while its node is isolated.
 struct Cut {
     stream: UnixStream,
     reading: Link,

@@ -1,10 +1,10 @@
-//! The open files of a data directory: a bounded number, however many partitions there are.
+//! A cache of file descriptors, which keeps their number bounded however many partitions there are.
 //!
-//! A log holds three files for each of its segments, and most are idle. The file that was idle longest is closed when
-//! another must be opened, and is opened again at its next use. PostgreSQL does the same (`fd.c`).
+//! A log has three files per segment, and most of them are idle. When the limit is reached, the least recently used
+//! file is closed, and reopened on its next use. PostgreSQL does the same (`fd.c`).
 //!
-//! A closed file may have writes that are not synced. `fdatasync` of a descriptor that was opened later syncs them too,
-//! and reports a failed write that no descriptor has reported before (`errseq_t` in Linux).
+//! A closed file may still have unsynced writes. That is safe: `fdatasync` on a newly opened descriptor syncs them too,
+//! and reports any writeback error that has not been reported yet (`errseq_t` in Linux).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs;
@@ -18,29 +18,29 @@ use rustix::io::Errno;
 
 pub(super) struct OpenFiles {
     root: PathBuf,
-    /// Most files that stay open.
+    /// The maximum number of open descriptors.
     limit: usize,
     state: Lock<FileTable>,
 }
 
 #[derive(Default)]
 struct FileTable {
-    /// All files that the broker holds, by their path in the data directory.
+    /// All files to which the broker has a handle, by path relative to the data directory.
     held: BTreeMap<String, Vec<Arc<Held>>>,
-    /// Those that have a descriptor and may lose it; the first was opened or looked at longest ago.
+    /// The eviction queue: files whose descriptor may be closed, oldest first.
     open: VecDeque<Arc<Held>>,
 }
 
 struct Held {
     is_writable: bool,
     descriptor: Lock<Option<Arc<fs::File>>>,
-    /// True if the file was used since it was last looked at.
+    /// The reference bit of the second-chance algorithm.
     is_used: AtomicBool,
-    /// `None` if the file was removed or replaced. It has a descriptor then, because nothing else leads to it.
+    /// `None` once the file has been removed or replaced. Its descriptor is then pinned, because it cannot be reopened.
     path: Lock<Option<String>>,
 }
 
-/// A file that the broker holds. Dropping it closes the file.
+/// A handle to a file whose descriptor may be closed and reopened transparently. Dropping it closes the file.
 pub(super) struct HeldFile {
     files: Arc<OpenFiles>,
     held: Arc<Held>,
@@ -63,7 +63,7 @@ impl OpenFiles {
         OpenFiles { root, limit: limit.max(1), state: Lock::default() }
     }
 
-    /// Opens a file, as `options` say, and holds it. `is_writable` says how it is opened again.
+    /// Opens a file with `options`. `is_writable` is the access mode for reopening it.
     pub(crate) fn hold(
         self: &Arc<Self>,
         path: &str,
@@ -86,12 +86,12 @@ impl OpenFiles {
         Ok(HeldFile { files: Arc::clone(self), held })
     }
 
-    /// Opens a directory for a moment.
+    /// Opens a directory for short-term use; the descriptor is not cached.
     pub(crate) fn open_dir(&self, path: &Path) -> io::Result<fs::File> {
         self.state.lock().open(path, fs::OpenOptions::new().read(true), self.limit)
     }
 
-    /// Renames a file or directory. The files that are held follow.
+    /// Renames a file or directory, and updates the paths of the affected handles.
     pub(crate) fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         let mut state = self.state.lock();
         state.detach(self, to)?;
@@ -105,7 +105,7 @@ impl OpenFiles {
         Ok(())
     }
 
-    /// Removes a path by `remove`. The files that are held stay usable.
+    /// Removes a path by calling `remove`. Existing handles stay usable.
     pub(crate) fn remove(
         &self,
         path: &str,
@@ -118,7 +118,7 @@ impl OpenFiles {
 }
 
 impl FileTable {
-    /// Opens a file, and closes others if there are too many.
+    /// Opens a file, evicting others to stay within `limit`.
     fn open(
         &mut self,
         path: &Path,
@@ -130,14 +130,15 @@ impl FileTable {
         }
         loop {
             match options.open(path) {
-                // The process has used up its descriptors for something else.
+                // The process ran out of descriptors because of other users, such as sockets.
                 Err(error) if is_out_of_descriptors(&error) && self.close_one() => {}
                 opened => return opened,
             }
         }
     }
 
-    /// Closes the file that was idle longest, roughly: a used file gets a second chance. False if there is none.
+    /// Evicts one descriptor by the second-chance algorithm, an approximation of LRU. Returns false if there is none to
+    /// evict.
     fn close_one(&mut self) -> bool {
         while let Some(held) = self.open.pop_front() {
             if held.is_used.swap(false, Ordering::Relaxed) {
@@ -150,7 +151,7 @@ impl FileTable {
         false
     }
 
-    /// Returns the descriptor of a file that had none.
+    /// Returns the file's descriptor, reopening the file if it was evicted.
     fn reopen(&mut self, files: &OpenFiles, held: &Arc<Held>) -> io::Result<Arc<fs::File>> {
         if let Some(file) = held.descriptor() {
             return Ok(file);
@@ -162,7 +163,7 @@ impl FileTable {
         Ok(file)
     }
 
-    /// Returns the paths of the files that are held at a path and below it.
+    /// Returns the paths of all handles at or below `path`.
     fn paths(&self, path: &str) -> Vec<String> {
         // `0` follows `/`, so the range has the paths below the directory.
         let below = self.held.range(format!("{path}/")..format!("{path}0"));
@@ -170,7 +171,7 @@ impl FileTable {
         below.chain(at).map(|(path, _)| path.clone()).collect()
     }
 
-    /// Gives each file at a path and below it a descriptor that stays, because the path will no longer lead to it.
+    /// Pins the descriptor of each file at or below `path`, because the file can soon no longer be reopened by name.
     fn detach(&mut self, files: &OpenFiles, path: &str) -> io::Result<()> {
         for path in self.paths(path) {
             for held in self.held.get(&path).cloned().unwrap_or_default() {
@@ -189,7 +190,7 @@ fn is_out_of_descriptors(error: &io::Error) -> bool {
 }
 
 impl HeldFile {
-    /// Returns the open file.
+    /// Returns the descriptor, reopening the file if necessary.
     pub(crate) fn get(&self) -> io::Result<Arc<fs::File>> {
         self.held.is_used.store(true, Ordering::Relaxed);
         match self.held.descriptor() {
@@ -198,12 +199,12 @@ impl HeldFile {
         }
     }
 
-    /// Returns the length, without opening the file again.
+    /// Returns the length in bytes, without reopening the file.
     pub(crate) fn len(&self) -> io::Result<u64> {
         if let Some(file) = self.held.descriptor() {
             return Ok(file.metadata()?.len());
         }
-        // Nothing is renamed or removed meanwhile.
+        // Holding the lock excludes concurrent renames and removals.
         let _state = self.files.state.lock();
         let path = self.held.path.lock().clone();
         let metadata = match path {

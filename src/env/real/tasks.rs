@@ -1,5 +1,5 @@
 //! Tasks on the caller's tokio runtime.
-// The ban on tokio's own spawn points to this file.
+// Clippy's ban on tokio's `spawn` directs everyone else to this file.
 #![allow(clippy::disallowed_methods)]
 
 use std::sync::{Arc, LazyLock};
@@ -9,13 +9,13 @@ use std::{panic::AssertUnwindSafe, pin::Pin};
 use retrial_env::{BoxFuture, Tasks};
 use tokio::sync::Semaphore;
 
-/// The work that may be done at one time: more would only need more memory.
+/// Limits CPU-bound work to one job per core; more would only use more memory.
 static PROCESSORS: LazyLock<Semaphore> = LazyLock::new(|| {
     let count = std::thread::available_parallelism().map_or(1, std::num::NonZeroUsize::get);
     Semaphore::new(count)
 });
 
-/// Ends the process after a panic in the task of that name. The panic's message was already printed.
+/// Terminates the process after a panic in the named task. The panic message has already been printed.
 pub(crate) type OnPanic = Arc<dyn Fn(&'static str) + Send + Sync>;
 
 pub(super) struct RealTasks {
@@ -39,7 +39,7 @@ impl Tasks for RealTasks {
     }
 }
 
-/// A task that reports its panic, because tokio keeps panics in join handles, which the system does not read.
+/// Reports a task's panic. tokio would store it in the join handle, which nothing here awaits.
 struct Watched {
     name: &'static str,
     future: BoxFuture<'static, ()>,

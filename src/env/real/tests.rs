@@ -1,4 +1,4 @@
-//! Tests of the real world alone; `tests/conformance` tests what both worlds guarantee.
+//! Tests specific to the real environment. `tests/conformance` covers what it has in common with the simulated one.
 
 #![allow(clippy::disallowed_methods, reason = "time is real here")]
 
@@ -30,7 +30,7 @@ fn a_node_that_is_cut_off_sends_and_gets_nothing_until_it_is_connected_again() {
         let [one, other] = [(); 2].map(|()| NodeSockets::new(dir.path().to_owned()).unwrap());
         let refused = other.connect(node_address(1)).await.err().unwrap();
         assert_eq!(refused.kind(), ErrorKind::ConnectionRefused);
-        // The socket of a previous process is in the way.
+        // Leave a stale socket, as a previous process would.
         drop(one.listen(node_address(1)).await.unwrap());
         let mut listener = one.listen(node_address(1)).await.unwrap();
         let mut connected = other.connect(node_address(1)).await.unwrap();

@@ -11,18 +11,18 @@ use tokio_rustls::TlsAcceptor;
 
 use super::distinguished_name;
 
-/// `ssl.client.auth`
+/// Whether clients must present a certificate (`ssl.client.auth`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[allow(missing_docs)]
 pub enum ClientAuth {
     #[default]
     None,
-    /// A client may show a certificate, which must be valid then.
+    /// A certificate is optional, but must be valid if presented.
     Requested,
     Required,
 }
 
-/// A version that a listener may speak.
+/// A protocol version that a listener accepts (`ssl.enabled.protocols`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum TlsVersion {
@@ -30,20 +30,20 @@ pub enum TlsVersion {
     V1_3,
 }
 
-/// Certificates and key as PEM.
+/// The TLS settings of a listener. Certificates and the key are PEM text.
 #[derive(Clone, Copy)]
 #[allow(missing_docs)]
 pub struct TlsSettings<'a> {
-    /// The server's own certificate, then those that signed it.
+    /// The server's certificate, followed by its issuers.
     pub chain: &'a str,
     pub key: &'a str,
     pub client_auth: ClientAuth,
-    /// Whose signature a client's certificate needs.
+    /// The CA certificates against which client certificates are verified.
     pub trusted: &'a str,
     pub versions: &'a [TlsVersion],
 }
 
-/// Why there can be no TLS with these settings. It never repeats what they hold.
+/// Invalid TLS settings. The messages never include key material.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     #[error("there is no certificate in PEM")]
@@ -72,7 +72,10 @@ pub struct Tls {
 }
 
 impl Tls {
-    /// Reads the keys and certificates, and checks that they can be used.
+    /// Parses the key and certificates.
+    ///
+    /// # Errors
+    /// If a certificate or the key is missing or malformed, the key is encrypted, or rustls rejects the combination.
     pub fn new(settings: TlsSettings<'_>) -> Result<Self, TlsError> {
         let chain = certificates(settings.chain)?;
         if chain.is_empty() {
@@ -125,7 +128,7 @@ impl Tls {
         &self.subject
     }
 
-    /// Returns the names of hosts in the server's certificate, sorted.
+    /// Returns the DNS names in the server's certificate, sorted.
     pub fn hosts(&self) -> &[String] {
         &self.hosts
     }
@@ -149,7 +152,7 @@ impl Handshake for Tls {
     }
 }
 
-/// Returns the name of the certificate's owner.
+/// Returns the certificate's subject as a distinguished name.
 fn subject(certificate: &CertificateDer<'_>) -> io::Result<String> {
     readable_subject(certificate).ok_or_else(|| {
         io::Error::new(io::ErrorKind::InvalidData, "the client's name is unreadable")
@@ -157,7 +160,7 @@ fn subject(certificate: &CertificateDer<'_>) -> io::Result<String> {
 }
 
 fn readable_subject(certificate: &CertificateDer<'_>) -> Option<String> {
-    // rustls reads the subject of each certificate that becomes a root.
+    // rustls exposes the subject only of trust anchors, so add the certificate to a scratch root store.
     let mut reader = RootCertStore::empty();
     reader.add(certificate.clone().into_owned()).ok()?;
     distinguished_name::to_text(&reader.roots.first()?.subject)

@@ -13,23 +13,23 @@ pub(crate) type Result<T, E = ClientError> = std::result::Result<T, E>;
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum ClientError {
-    /// A broker's error code without a variant of its own here.
+    /// An error code from a broker that has no more specific variant.
     #[error("the broker answered {0:?}")]
     Broker(ResponseError),
     /// A deadline of the client passed: `max.block.ms`, `delivery.timeout.ms`, `default.api.timeout.ms` or
     /// `request.timeout.ms`.
     #[error("{0}")]
     Timeout(String),
-    /// The connection was lost before the answer came.
+    /// The connection was lost before the response arrived.
     #[error("disconnected from the broker")]
     Disconnect,
     /// `buffer.memory` stayed full for `max.block.ms`.
     #[error("buffer.memory was full for all of max.block.ms")]
     BufferExhausted,
-    /// librdkafka's queue holds `queue.buffering.max.messages` records, or is as large as its memory allows.
+    /// librdkafka's queue has reached `queue.buffering.max.messages` or its memory limit.
     #[error("the queue is full")]
     QueueFull,
-    /// The record alone exceeds `max.request.size` or `buffer.memory`, or the broker refused its batch.
+    /// The record alone exceeds `max.request.size` or `buffer.memory`, or the broker rejected its batch.
     #[error("the record or its batch has {size} bytes, more than {limit} allows")]
     RecordTooLarge { size: usize, limit: &'static str },
     /// The group has a newer generation without this member, so its partitions may belong to another member.
@@ -67,17 +67,17 @@ pub enum ClientError {
     /// The client is closed, or was closed while the call waited.
     #[error("the client is closed")]
     Closed,
-    /// The producer cannot go on with its transaction because of an earlier error. If that error is not fatal, the
-    /// application aborts the transaction and begins another.
+    /// An earlier error has failed the transaction. Unless that error is fatal, the application can abort the
+    /// transaction and begin another.
     #[error("the transaction failed earlier: {0}")]
     TransactionFailed(Box<ClientError>),
-    /// The producer gave up a request or a batch of the transaction. The application aborts the transaction.
+    /// A request or batch of the transaction has failed for good. The application must abort the transaction.
     #[error("the transaction must be aborted: {0}")]
     TransactionAbortable(Box<ClientError>),
     /// The application aborted the transaction before the record was sent.
     #[error("the transaction was aborted")]
     TransactionAborted,
-    /// It is not known whether records of the transaction are in the log, and they can no longer be sent again.
+    /// Some records of the transaction may or may not be in the log, and can no longer be retried.
     #[error("some records of the transaction were neither acknowledged nor refused")]
     Unacknowledged,
     /// A transactional request got an error that Kafka's producer does not expect.
@@ -92,7 +92,8 @@ pub enum ClientError {
 }
 
 impl ClientError {
-    /// Returns the simple name of the exception that the Java client throws, or the error of a library that has none.
+    /// Returns the simple class name of the Java client's exception, or librdkafka's error name where Java has no
+    /// equivalent.
     pub fn exception_name(&self) -> &'static str {
         match self {
             ClientError::Broker(code) => exception_of(*code),
@@ -123,7 +124,7 @@ impl ClientError {
         }
     }
 
-    /// Returns the error as events name it, with the exception because of which the client failed later with this one.
+    /// Converts the error for use in events: its exception name, and that of its root cause if it has one.
     pub fn failure(&self) -> Failure {
         Failure { name: self.exception_name().into(), root: self.root().map(Into::into) }
     }
@@ -136,14 +137,14 @@ impl ClientError {
                 Some(earlier.root().unwrap_or(earlier.exception_name()))
             }
             ClientError::UnexpectedAnswer { code, .. } => Some(exception_of(*code)),
-            // The leader had not answered until delivery.timeout.ms.
+            // The leader did not respond within `delivery.timeout.ms`.
             ClientError::Unacknowledged => Some("TimeoutException"),
             _ => None,
         }
     }
 
-    /// Returns the outcome of a failed commit: unknown if the offsets may have been committed. A coordinator that is
-    /// replaced meanwhile answers that it is none, but its successor may have the commit.
+    /// Classifies a failed commit as definite, or as unknown if the offsets may have been committed. NOT_COORDINATOR is
+    /// unknown too: a coordinator that is deposed mid-commit returns it, yet its successor may have the commit.
     pub fn outcome(&self) -> Outcome {
         let error = self.failure();
         match self {
@@ -186,12 +187,12 @@ fn list(positions: &SortedMap<TopicPartition, Offset>) -> String {
     places.join(", ")
 }
 
-/// Returns the error of a response's code; `None` for success.
+/// Converts a wire error code; `None` means success.
 pub(crate) fn code_error(code: i16) -> Option<ResponseError> {
     ResponseError::try_from_code(code)
 }
 
-/// Returns the error of a response's code as that of the call.
+/// Converts a wire error code to a `Result`.
 pub(crate) fn check_code(code: i16) -> Result<()> {
     match code_error(code) {
         None => Ok(()),
@@ -199,7 +200,8 @@ pub(crate) fn check_code(code: i16) -> Result<()> {
     }
 }
 
-/// True if Kafka's exception for the code is a `RetriableException`. `kafka-protocol` has one of them wrong.
+/// True if Kafka's exception for the code is a `RetriableException`. `kafka-protocol` misclassifies
+/// CONCURRENT_TRANSACTIONS.
 pub(crate) fn is_retriable(code: ResponseError) -> bool {
     code.is_retriable() || code == ResponseError::ConcurrentTransactions
 }

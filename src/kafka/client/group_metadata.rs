@@ -2,8 +2,8 @@
 
 use crate::prelude::*;
 
-/// A consumer's membership in its group (`ConsumerGroupMetadata`). The group coordinator refuses the offsets of a
-/// transaction if they come from an older generation.
+/// A consumer's group membership (`ConsumerGroupMetadata`). The group coordinator uses it to reject transactional
+/// offsets from a stale generation (KIP-447).
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct ConsumerGroupMetadata {
@@ -17,7 +17,7 @@ pub struct ConsumerGroupMetadata {
 }
 
 impl ConsumerGroupMetadata {
-    /// Returns the metadata of an application that assigns its partitions itself. No generation fences it.
+    /// Returns the metadata of an application that uses manual assignment. Its commits are not fenced by generation.
     pub fn without_membership(group: GroupId) -> Self {
         ConsumerGroupMetadata {
             group,

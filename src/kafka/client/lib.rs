@@ -1,7 +1,20 @@
-//! Producer, consumer and admin client over `env`, behaving as Kafka's Java clients do.
+//! Kafka clients on top of `retrial-env`. They behave like the Java clients by default, and can emulate librdkafka,
+//! kafka-python and kafkajs.
 //!
-//! Each client has exactly one background task. Decisions are made in types without I/O; the tasks move bytes and keep
-//! deadlines. A departure from Kafka is declared where it is made.
+//! | module | contents |
+//! |---|---|
+//! | `producer` | [`Producer`]: partitioning, batching, retries, idempotence and transactions |
+//! | `consumer` | [`Consumer`]: classic and KIP-848 groups, positions, fetching and commits |
+//! | `share` | [`ShareConsumer`], for share groups (KIP-932) |
+//! | `admin` | [`Admin`]: topics, settings, reassignments, elections and offsets |
+//! | `network` | connections, version negotiation and cluster metadata, used by all clients |
+//! | `retry` | exponential backoff with jitter |
+//! | `error` | [`ClientError`], with the exception names of the Java client |
+//! | `observer` | [`ClientObserver`], through which a trial records a client's internal events |
+//! | `group_metadata` | [`ConsumerGroupMetadata`], which links a consumer to a transactional producer |
+//!
+//! Each client has exactly one background task, which does the network I/O and tracks deadlines. The protocol logic is
+//! in types that never block. Deliberate differences from Kafka are marked "Departure" where they occur.
 
 mod admin;
 mod consumer;

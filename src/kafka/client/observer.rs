@@ -1,7 +1,7 @@
-//! Reports events inside a client.
+//! Reports a client's internal events.
 //!
-//! Verdicts need causes: why a record was sent twice, or why a commit failed. The clients report such events to a
-//! [`ClientObserver`] and do not depend on it.
+//! To explain a verdict, the checker needs to know why a record was sent twice or why a commit failed. The clients
+//! report such events to a [`ClientObserver`], which never affects their behaviour.
 
 use retrial_events::OUT_OF_RANGE;
 
@@ -9,20 +9,20 @@ use crate::prelude::*;
 
 /// Receives events in the order in which they happen.
 pub trait ClientObserver: Send + Sync {
-    /// Called with the client's lock held: it must return soon and must not call the client.
+    /// Called with the client's lock held, so it must not block or call back into the client.
     fn observe(&self, event: ClientEvent);
 }
 
 /// Offsets by partition, as committed: the offset of the next record to read.
 pub type OffsetsByPartition = SortedMap<TopicPartition, Offset>;
 
-/// Returns the event of a position that is outside of its log, or whose epoch the broker does not know.
+/// Returns the event for a position that is out of range, or whose epoch the leader does not know.
 pub(crate) fn out_of_range(partition: &TopicPartition, position: Offset) -> ClientEvent {
     let message = format!("position {position} of {partition}").into();
     ClientEvent::Error { name: OUT_OF_RANGE.into(), message }
 }
 
-/// The client's observer, if it has one; without one events are not even built.
+/// The client's optional observer. Without one, events are never constructed.
 #[derive(Clone, Default)]
 pub(crate) struct Events(Option<Arc<dyn ClientObserver>>);
 

@@ -7,8 +7,8 @@ use rand::RngExt as _;
 
 use crate::prelude::*;
 
-/// Delays of `initial * 2^attempts`, capped at `max`, spread by a fifth either way
-/// (`ExponentialBackoff` with `RETRY_BACKOFF_EXP_BASE` and `RETRY_BACKOFF_JITTER`).
+/// Delays of `initial * 2^attempts`, capped at `max`, with 20 % jitter either way (`ExponentialBackoff` with
+/// `RETRY_BACKOFF_EXP_BASE` and `RETRY_BACKOFF_JITTER`).
 #[derive(Clone, Debug)]
 pub(crate) struct Backoff {
     initial: Duration,
@@ -29,8 +29,8 @@ impl Backoff {
         Backoff::new(config.retry_backoff, config.retry_backoff_max)
     }
 
-    /// Returns the wait after `failures` failed attempts; 0 gives the initial delay. A constant delay has no jitter, so
-    /// `retry.backoff.ms = 0` retries at once.
+    /// Returns the delay after `failures` failed attempts; 0 gives the initial delay. A constant delay has no jitter,
+    /// so `retry.backoff.ms = 0` retries at once.
     pub(crate) fn delay(&self, failures: u32, rng: &mut ChaCha8Rng) -> Duration {
         if self.max <= self.initial {
             return self.initial;

@@ -1,4 +1,4 @@
-//! Changes of a broker's settings while it runs (`DynamicBrokerConfig`).
+//! Validation of dynamic broker configuration changes (KIP-226, `DynamicBrokerConfig`).
 
 use retrial_types::SortedMap;
 
@@ -10,7 +10,7 @@ use super::{
     views::{BrokerConfig, SMALLEST_SEGMENT},
 };
 
-/// The settings that can change for all brokers, beside those that topics inherit. Some have no effect here.
+/// Cluster-wide dynamic settings, apart from the topic defaults. Some have no effect here.
 const OTHERS: [&str; 42] = [
     "background.threads",
     "config.providers",
@@ -56,7 +56,7 @@ const OTHERS: [&str; 42] = [
     "transaction.partition.verification.enable",
 ];
 
-/// The certificates of a listener. They can change for one broker, under the listener's name
+/// A listener's key store and trust store. They can be updated per broker, with the listener prefix
 /// (`DYNAMIC_SECURITY_CONFIGS`).
 const CERTIFICATES: [&str; 10] = [
     "ssl.key.password",
@@ -71,7 +71,7 @@ const CERTIFICATES: [&str; 10] = [
     "ssl.truststore.type",
 ];
 
-/// Other settings of one broker that Kafka takes for a new listener, and refuses for one that is there
+/// Other per-broker settings, which Kafka accepts for a new listener but rejects for an existing one
 /// (`PER_BROKER_CONFIGS`).
 const OF_NEW_LISTENERS: [&str; 24] = [
     "principal.builder.class",
@@ -100,8 +100,8 @@ const OF_NEW_LISTENERS: [&str; 24] = [
     "ssl.trustmanager.algorithm",
 ];
 
-/// Numbers of threads, which may at most double or halve at once. Departure: tasks do their work here, so the numbers
-/// have no effect.
+/// Thread pool sizes, which one update may at most double or halve. Departure: there are no such pools here, so the
+/// values have no effect.
 const THREADS: [&str; 5] = [
     "background.threads",
     "num.io.threads",
@@ -111,7 +111,7 @@ const THREADS: [&str; 5] = [
 ];
 const CLEANER_THREADS: &str = "log.cleaner.threads";
 
-/// True if a broker's setting can change while it runs.
+/// True if the broker setting can be updated at run time.
 pub fn is_dynamic(name: &str) -> bool {
     is_inherited(name) || OTHERS.contains(&name) || is_of_one_broker(name)
 }
@@ -123,7 +123,7 @@ fn is_of_one_broker(name: &str) -> bool {
         || name == PROTOCOLS
 }
 
-/// True if the change brings other certificates.
+/// True if the setting is part of a listener's key store or trust store.
 pub fn changes_certificates(name: &str) -> bool {
     behind_listener(name).is_some_and(|setting| CERTIFICATES.contains(&setting))
 }
@@ -134,7 +134,7 @@ fn check_none<'a>(problem: &str, names: impl Iterator<Item = &'a String>) -> Res
     if names.is_empty() { Ok(()) } else { Err(format!("{problem}: [{}]", names.join(", "))) }
 }
 
-/// Words a change that the broker's parts refuse as Kafka does.
+/// Formats Kafka's error message for a dynamic update that a broker component rejects.
 pub fn refused_change(problem: &str) -> String {
     format!(
         "Invalid value org.apache.kafka.common.config.ConfigException: {problem} for configuration Invalid dynamic \
@@ -142,8 +142,11 @@ pub fn refused_change(problem: &str) -> String {
     )
 }
 
-/// Checks what all changes of a broker, or of all brokers, shall be from now on. `layers` has those before. The error is
-/// Kafka's. Names that no broker has are kept for plug-ins.
+/// Validates the complete new set of dynamic settings of one broker or, with `is_for_all`, of the cluster default.
+/// `layers` holds the settings before the change. Unknown names are accepted, because plug-ins may use them.
+///
+/// # Errors
+/// The message that Kafka returns for the same change.
 pub fn check_changes(
     layers: BrokerLayers<'_>,
     is_for_all: bool,
@@ -213,7 +216,8 @@ pub fn check_changes(
     }
 }
 
-/// Checks that the listener of the broker's clients stays, with its security protocol. Departure: others have the same one.
+/// Checks that the client listener is kept, with the same security protocol. Departure: all other listeners must use
+/// that protocol too.
 fn check_listeners(own: &str, before: &Settings, after: &Settings) -> Result<(), String> {
     let protocol = protocol_of(own, after);
     if protocol.is_none() {
@@ -224,7 +228,7 @@ fn check_listeners(own: &str, before: &Settings, after: &Settings) -> Result<(),
             "Security protocol cannot be updated for existing listener ListenerName({own})"
         )));
     }
-    // A flag of `serve` says where clients connect, so only a change can name listeners.
+    // The initial address comes from a flag of `serve`, so `listeners` is only ever set dynamically.
     if !after.is_set(LISTENERS) {
         return Ok(());
     }
@@ -246,7 +250,7 @@ fn check_listeners(own: &str, before: &Settings, after: &Settings) -> Result<(),
     }
 }
 
-/// Why a number of threads cannot change like this.
+/// Why a change of a thread count is invalid.
 enum Wrong {
     None,
     LessThanHalf,

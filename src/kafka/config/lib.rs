@@ -1,8 +1,19 @@
-//! Kafka's configuration: one table of names, types, defaults and meanings, and the typed views of it.
+//! Kafka's configuration: one table of names, types, defaults and descriptions, and typed views of it.
 //!
-//! The table (`table/`) is the single source for the broker, the clients, the scenario loader,
-//! `retrial explain` and the documentation. Settings that the system does not model are in the table too, marked
-//! [`Support::NotModelled`], so that setting one is an error.
+//! The table is the single source for the broker, the clients, the scenario loader, `retrial explain` and the
+//! documentation. It also lists the settings that are not modelled, marked [`Support::NotModelled`], so that setting
+//! one is an error rather than a silent no-op.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `table` | every setting of Kafka 4.4 as a [`Row`] |
+//! | `settings` | [`Settings`]: validated values, as text |
+//! | `views` | typed configurations, such as [`BrokerConfig`] and [`ProducerConfig`] |
+//! | `library` | the defaults and aliases of each [`ClientLibrary`] |
+//! | `synonyms` | precedence between topic, dynamic and static values, as DescribeConfigs reports it |
+//! | `dynamic` | validation of run-time changes to a broker |
+//! | `listener` | `listeners` and per-listener settings |
+//! | `refusal` | Kafka's exact error messages for invalid values |
 
 mod dynamic;
 mod library;

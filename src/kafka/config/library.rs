@@ -1,16 +1,15 @@
-//! The client libraries that a simulated client can behave like, and their defaults that differ from the Java clients'
-//! defaults in the table.
+//! The client libraries that a simulated client can emulate, and where their defaults differ from the Java client's.
 
 use serde::{Deserialize, Serialize};
 
 use super::Side;
 
-/// A client library. Its behaviour covers:
+/// A client library that simulated clients emulate. The emulation covers:
 /// - the offsets that `commit()` commits, and when auto-commit happens;
 /// - how many records a call returns;
 /// - how a record's partition is chosen;
 /// - what happens to topics that do not exist, and to members without a coordinator;
-/// - who sends heartbeats;
+/// - which thread sends heartbeats;
 /// - the defaults and names of settings.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -26,22 +25,22 @@ pub enum ClientLibrary {
     Kafkajs,
 }
 
-/// A setting that a library calls by another name than Kafka does.
+/// A library's alias for one of Kafka's settings.
 #[derive(Debug)]
 pub struct OwnName {
     pub name: &'static str,
     pub kafkas: &'static str,
-    /// Kafka's values for those of the library, if they differ.
+    /// Pairs of the library's value and Kafka's, where they differ.
     values: &'static [(&'static str, &'static str)],
 }
 
 impl OwnName {
-    /// Returns the library's value for Kafka's.
+    /// Translates a Kafka value into the library's.
     pub fn own_value<'v>(&self, value: &'v str) -> &'v str {
         self.values.iter().find(|(_, kafkas)| value == *kafkas).map_or(value, |(own, _)| own)
     }
 
-    /// Returns Kafka's value for the library's.
+    /// Translates one of the library's values into Kafka's.
     pub fn value(&self, own: &str) -> String {
         let known = self.values.iter().find(|(value, _)| own.eq_ignore_ascii_case(value));
         known.map_or(own, |(_, kafkas)| kafkas).to_owned()
@@ -53,7 +52,7 @@ const fn same(name: &'static str, kafkas: &'static str) -> OwnName {
 }
 
 impl ClientLibrary {
-    /// Java's first.
+    /// All libraries, Java first.
     pub const ALL: [ClientLibrary; 4] = [
         ClientLibrary::Java,
         ClientLibrary::KafkaPython,
@@ -102,7 +101,7 @@ impl ClientLibrary {
                 ("reconnect.backoff.ms", "100"),
                 ("request.timeout.ms", "60000"),
             ],
-            // `retry/defaults.js`, `producer/index.js`. A send ends after its last retry, and not at a time.
+            // `retry/defaults.js`, `producer/index.js`. A send is bounded by its retries, not by a timeout.
             (ClientLibrary::Kafkajs, Side::Producer) => &[
                 ("delivery.timeout.ms", "2147483647"),
                 ("enable.idempotence", "false"),
@@ -114,8 +113,8 @@ impl ClientLibrary {
                 ("retry.backoff.ms", "300"),
                 ("socket.connection.setup.timeout.ms", "1000"),
             ],
-            // `consumer/index.js`. It commits after each batch, and has no interval for that. `max.poll.interval.ms` is its
-            // `rebalanceTimeout`.
+            // `consumer/index.js`. By default it commits after each batch rather than on an interval.
+            // `max.poll.interval.ms` is its `rebalanceTimeout`.
             (ClientLibrary::Kafkajs, Side::Consumer) => &[
                 ("auto.commit.interval.ms", "2147483647"),
                 ("check.crcs", "false"),
@@ -133,12 +132,12 @@ impl ClientLibrary {
         }
     }
 
-    /// Returns the library's own name of a setting; `None` if it uses Kafka's.
+    /// Returns the library's alias for a setting; `None` if it uses Kafka's name.
     pub fn own_name(self, side: Side, kafkas: &str) -> Option<&'static OwnName> {
         self.own_names(side).iter().find(|own| own.kafkas == kafkas)
     }
 
-    /// Returns the settings that the library calls by a name of its own.
+    /// Returns all of the library's aliases.
     pub fn own_names(self, side: Side) -> &'static [OwnName] {
         match (self, side) {
             (ClientLibrary::Librdkafka, Side::Producer) => LIBRDKAFKAS_PRODUCER,

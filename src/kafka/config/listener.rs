@@ -1,5 +1,6 @@
-//! A broker's listeners: their addresses (`listeners`), their security protocols (`listener.security.protocol.map`), and
-//! settings of one: `listener.name.LISTENER.SETTING`, and with SASL `listener.name.LISTENER.MECHANISM.SETTING`.
+//! A broker's listeners: their addresses (`listeners`), their security protocols (`listener.security.protocol.map`),
+//! and per-listener settings: `listener.name.LISTENER.SETTING`, and with SASL
+//! `listener.name.LISTENER.MECHANISM.SETTING`.
 
 use super::{
     settings::Settings,
@@ -8,18 +9,18 @@ use super::{
 
 const PREFIX: &str = "listener.name.";
 
-/// Splits such a name into that of the listener and the rest.
+/// Splits `listener.name.LISTENER.REST` into `LISTENER` and `REST`.
 fn split(name: &str) -> Option<(&str, &str)> {
     name.strip_prefix(PREFIX)?.split_once('.')
 }
 
-/// Returns the setting of this listener; `None` for any other name.
+/// Strips this listener's prefix from `name`; `None` if it does not have that prefix.
 pub(crate) fn of_listener<'a>(name: &'a str, listener: &str) -> Option<&'a str> {
     let (of, setting) = split(name)?;
     of.eq_ignore_ascii_case(listener).then_some(setting)
 }
 
-/// Returns the setting behind the name of a listener, and behind that of a mechanism.
+/// Strips the listener prefix, and the SASL mechanism prefix if there is one.
 pub(crate) fn behind_listener(name: &str) -> Option<&str> {
     let (_, setting) = split(name)?;
     match setting.split_once('.') {
@@ -36,7 +37,7 @@ pub(super) const PROTOCOLS: &str = "listener.security.protocol.map";
 #[allow(missing_docs)]
 pub struct ListenerAddress {
     pub name: String,
-    /// Empty for all addresses of the machine.
+    /// Empty to bind all interfaces.
     pub host: String,
     pub port: u16,
 }
@@ -51,14 +52,17 @@ impl ListenerAddress {
     }
 }
 
-/// Returns the security protocol of a listener, by its name in Kafka; `None` if the settings have none for it.
+/// Looks a listener up in `listener.security.protocol.map`.
 pub fn protocol_of<'a>(listener: &str, settings: &'a Settings) -> Option<&'a str> {
     let mut pairs = settings.list(PROTOCOLS).into_iter().filter_map(|pair| pair.split_once(':'));
     let (_, protocol) = pairs.find(|(name, _)| name.trim().eq_ignore_ascii_case(listener))?;
     Some(protocol.trim())
 }
 
-/// Returns all entries of `listeners`. The error is Kafka's (`SocketServerConfigs.listenerListToEndPoints`).
+/// Parses `listeners` (`SocketServerConfigs.listenerListToEndPoints`).
+///
+/// # Errors
+/// Kafka's message for a malformed entry, a duplicate name, or a listener without a security protocol.
 pub fn listeners(settings: &Settings) -> Result<Vec<ListenerAddress>, String> {
     let texts = settings.list(LISTENERS);
     let all = texts.join(", ");

@@ -1,21 +1,21 @@
-//! The words in which Kafka refuses a value (`ConfigDef`, `LogConfig.validate`).
+//! Kafka's exact error messages for invalid values (`ConfigDef`, `LogConfig.validate`).
 
 use super::{
     settings::Settings,
     table::{Kind, Row, Side, find},
 };
 
-/// Settings that name replicas.
+/// The suffix of the settings that list throttled replicas.
 const REPLICAS: &str = ".replication.throttled.replicas";
 
 impl Row {
-    /// Returns the message of Kafka's `ConfigException` for a wrong value; `None` for a valid one.
+    /// Returns the message of Kafka's `ConfigException` for an invalid value; `None` for a valid one.
     pub fn refusal(&self, text: &str) -> Option<String> {
         let (value, reason) = self.problem(text)?;
         Some(format!("Invalid value {value} for configuration {}: {reason}", self.name))
     }
 
-    /// Returns the value as Kafka shows it, and what is wrong with it.
+    /// Returns the value as Kafka prints it, and why it is invalid.
     fn problem(&self, text: &str) -> Option<(String, String)> {
         let value = text.trim();
         match self.kind {
@@ -60,7 +60,7 @@ impl Row {
         }
     }
 
-    /// Checks `*`, or `partition:broker` with commas between (`ThrottledReplicaListValidator`).
+    /// Accepts `*` or comma-separated `partition:broker` pairs (`ThrottledReplicaListValidator`).
     fn problem_of_replicas(&self, value: &str) -> Option<(String, String)> {
         let is_list = value.split(',').all(|pair| {
             let pair = pair.trim().split_once(':');
@@ -101,7 +101,10 @@ fn none_of(value: &str, allowed: &[&str]) -> (String, String) {
 }
 
 impl Settings {
-    /// Checks settings as Kafka does: first all names, then the values. The error is Kafka's.
+    /// Validates the settings of a request in Kafka's order: all names first, then the values.
+    ///
+    /// # Errors
+    /// Kafka's message for the first unknown name or invalid value.
     pub fn from_request<'a>(
         side: Side,
         pairs: impl Iterator<Item = (&'a str, &'a str)> + Clone,
@@ -126,7 +129,7 @@ impl Settings {
 mod tests {
     use super::*;
 
-    /// As Apache Kafka 4.4 answers.
+    /// The expected messages are those of Apache Kafka 4.4.
     #[test]
     fn wrong_values_are_refused_in_kafkas_words() {
         for (name, value, problem) in [

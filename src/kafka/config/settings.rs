@@ -1,4 +1,4 @@
-//! Values for one side of the table, checked as Kafka's `ConfigDef` checks them.
+//! The settings of one broker, topic, group or client, validated as by Kafka's `ConfigDef`.
 //!
 //! Values are text, as in a properties file, and parsed by the row's kind. A setting without a value has the row's
 //! default.
@@ -12,7 +12,7 @@ use super::{
     table::{self, Kind, Row, Side},
 };
 
-/// The reason why Kafka's client or broker would refuse a configuration (its `ConfigException`).
+/// Why a configuration is invalid; the equivalent of Kafka's `ConfigException`.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum ConfigError {
@@ -27,7 +27,7 @@ pub enum ConfigError {
     NotModelled { names: Vec<&'static str>, reason: String },
 }
 
-/// Refuses settings that contradict each other, or one that the library does not have.
+/// Returns the error for settings that contradict each other, or that the client library does not support.
 pub(crate) fn conflict<T>(
     names: &[&'static str],
     reason: impl Into<String>,
@@ -35,7 +35,7 @@ pub(crate) fn conflict<T>(
     Err(vec![ConfigError::Conflict { names: names.to_vec(), reason: reason.into() }])
 }
 
-/// Checked values of one side; a missing one has its default.
+/// Validated settings of one [`Side`]. A setting that was not given has its default.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Settings {
     side: Side,
@@ -54,23 +54,26 @@ impl fmt::Debug for Settings {
 }
 
 impl Settings {
-    /// Returns the defaults of one side, as Java has them.
+    /// Returns empty settings, with the Java defaults.
     pub fn new(side: Side) -> Self {
         Settings { side, library: ClientLibrary::Java, values: SortedMap::new() }
     }
 
-    /// Returns the same values for another client library, which has its own defaults.
+    /// Returns the same values, with another client library's defaults.
     #[must_use]
     pub fn read_by(self, library: ClientLibrary) -> Self {
         Settings { library, ..self }
     }
 
-    /// Returns the library whose defaults count.
+    /// Returns the library whose defaults apply.
     pub fn library(&self) -> ClientLibrary {
         self.library
     }
 
-    /// Checks all pairs and returns every error, not only the first.
+    /// Builds settings from name-value pairs.
+    ///
+    /// # Errors
+    /// One for every unknown name or invalid value, not only for the first.
     pub fn from_pairs<'a>(
         side: Side,
         pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
@@ -81,7 +84,10 @@ impl Settings {
         if errors.is_empty() { Ok(settings) } else { Err(errors) }
     }
 
-    /// Sets a value, unless the table does not have the name or refuses the value.
+    /// Sets a value.
+    ///
+    /// # Errors
+    /// `Unknown` if the table has no such setting; `Invalid` if the value has the wrong type or is out of range.
     pub fn set(&mut self, name: &str, text: &str) -> Result<(), ConfigError> {
         let row = table::find(self.side, name)
             .ok_or_else(|| ConfigError::Unknown { side: self.side, name: name.into() })?;
@@ -94,17 +100,17 @@ impl Settings {
         Ok(())
     }
 
-    /// Returns whose settings these are: a broker's, a topic's, a client's.
+    /// Returns the kind of resource or client that these settings configure.
     pub fn side(&self) -> Side {
         self.side
     }
 
-    /// True if the value was given and is not the default.
+    /// True if the value was set explicitly, even if it equals the default.
     pub fn is_set(&self, name: &str) -> bool {
         self.values.contains_key(name)
     }
 
-    /// Returns the given values, by name.
+    /// Returns the explicitly set values, sorted by name.
     pub fn given(&self) -> impl Iterator<Item = (&'static str, &str)> {
         self.values.iter().map(|(name, text)| (*name, text.as_str()))
     }
@@ -119,7 +125,7 @@ impl Settings {
         self.values.get(name).map_or_else(|| self.default(name), String::as_str)
     }
 
-    /// Returns a text; `None` if it is empty.
+    /// Returns a string value; `None` if it is empty.
     pub fn optional_text(&self, name: &str) -> Option<String> {
         let text = self.text(name);
         (!text.is_empty()).then(|| text.to_owned())
@@ -130,23 +136,23 @@ impl Settings {
         own.map_or_else(|| self.row(name).default, |(_, value)| value)
     }
 
-    /// Returns an integer, of any of Kafka's widths.
+    /// Returns a `SHORT`, `INT` or `LONG` value. Panics if the setting has another type.
     pub fn int(&self, name: &str) -> i64 {
         assert!(matches!(self.row(name).kind, Kind::Int { .. } | Kind::Long { .. }));
         self.text(name).trim().parse().expect("checked when it was set")
     }
 
-    /// Returns an integer that cannot be negative by the row's range.
+    /// Returns an integer setting whose range excludes negative values.
     pub fn usize(&self, name: &str) -> usize {
         self.int(name) as usize
     }
 
-    /// True for `true` in any case.
+    /// Returns a `BOOLEAN` value, parsed case-insensitively.
     pub fn boolean(&self, name: &str) -> bool {
         self.text(name).trim().eq_ignore_ascii_case("true")
     }
 
-    /// Returns a number that may have a fraction.
+    /// Returns a `DOUBLE` value.
     pub fn double(&self, name: &str) -> f64 {
         self.text(name).trim().parse().expect("checked when it was set")
     }
@@ -161,7 +167,7 @@ impl Settings {
         u64::try_from(self.int(name)).ok().map(Duration::from_millis)
     }
 
-    /// Returns a `*.ms` value that cannot be negative by the row's range.
+    /// Returns a `*.ms` setting whose range excludes negative values.
     pub fn millis(&self, name: &str) -> Duration {
         self.duration(name).unwrap_or(Duration::ZERO)
     }

@@ -1,5 +1,5 @@
-//! The source of each setting's value: the topic, the changes of a broker while it ran, its file, or the default
-//! (Kafka's `ServerTopicConfigSynonyms` and `ConfigHelper`).
+//! Where each value comes from: the topic, a dynamic broker setting, `server.properties` or the default (Kafka's
+//! `ServerTopicConfigSynonyms` and `ConfigHelper`).
 
 use retrial_types::SortedMap;
 
@@ -12,10 +12,10 @@ use super::{
 const MINUTE_MS: i64 = 60_000;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
 
-/// A broker setting that topics inherit, and its unit in units of the topic setting.
+/// A broker setting that topics inherit, and the factor that converts it to the topic setting's unit.
 type Synonym = (&'static str, i64);
 
-/// The synonyms by topic setting. The first one with a value counts.
+/// The broker synonyms of each topic setting, in order of precedence.
 const SYNONYMS: &[(&str, &[Synonym])] = &[
     ("cleanup.policy", &[("log.cleanup.policy", 1)]),
     ("compression.gzip.level", &[("compression.gzip.level", 1)]),
@@ -63,36 +63,36 @@ const SYNONYMS: &[(&str, &[Synonym])] = &[
 pub enum ConfigSource {
     Topic,
     Group,
-    /// A change of this broker's setting while it ran.
+    /// A dynamic setting of this broker (`DYNAMIC_BROKER_CONFIG`).
     DynamicBroker,
-    /// A change for all brokers while they ran.
+    /// A dynamic cluster-wide default (`DYNAMIC_DEFAULT_BROKER_CONFIG`).
     DynamicDefault,
-    /// The broker's properties file.
+    /// The broker's properties file (`STATIC_BROKER_CONFIG`).
     Broker,
     Default,
 }
 
-/// The settings of a broker: those of its properties file, and the changes since.
+/// A broker's static settings, and the dynamic ones layered on top.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs)]
 pub struct BrokerLayers<'a> {
     pub file: &'a Settings,
     /// The name of the broker's listener for clients.
     pub listener: &'a str,
-    /// Changes of all brokers' settings, and of this one's, which count first.
+    /// The cluster-wide dynamic settings. Those in `own`, for this broker alone, take precedence.
     pub all: Option<&'a SortedMap<String, String>>,
     pub own: Option<&'a SortedMap<String, String>>,
 }
 
 impl BrokerLayers<'_> {
-    /// Returns the settings that count now.
+    /// Returns the effective settings.
     pub fn now(&self) -> Settings {
         let mut settings = self.file.clone();
-        // The broker that took a change has checked it. What the table does not have is there for plug-ins.
+        // The broker that accepted a change has validated it. Names that are not in the table are for plug-ins.
         for (name, value) in self.changes() {
             let _ = settings.set(name, value);
         }
-        // A setting of the listener counts before the same one of the broker.
+        // A per-listener setting overrides the broker-wide one.
         for (name, value) in self.changes() {
             if let Some(setting) = of_listener(name, self.listener) {
                 let _ = settings.set(setting, value);
@@ -101,14 +101,14 @@ impl BrokerLayers<'_> {
         settings
     }
 
-    /// Returns the changes, those that count first last.
+    /// Returns the dynamic settings, lowest precedence first.
     fn changes(&self) -> impl Iterator<Item = (&String, &String)> {
         [self.all, self.own].into_iter().flatten().flatten()
     }
 }
 
-/// True if topics inherit the broker's setting. It can change while the broker runs (`DynamicLogConfig`), but the coarser
-/// synonyms of such a setting cannot.
+/// True if topics inherit this broker setting. Such a setting is dynamic (`DynamicLogConfig`), but its synonyms in
+/// coarser units are not.
 pub(crate) fn is_inherited(name: &str) -> bool {
     SYNONYMS.iter().any(|(_, synonyms)| synonyms[0].0 == name)
 }
@@ -130,8 +130,8 @@ pub struct DescribedSetting {
     /// In the setting's own unit. `None` where Kafka has null.
     pub value: Option<String>,
     pub source: ConfigSource,
-    /// The values that it could have, the one that counts first. As in Kafka, a coarser synonym is only listed after one
-    /// by the setting's first name. So most settings that come from `log.retention.hours` list none.
+    /// The candidate values, highest precedence first. As in Kafka, a synonym in a coarser unit is only listed after an
+    /// entry for the primary name, so most values that come from `log.retention.hours` list none.
     pub synonyms: Vec<SourcedValue>,
 }
 
@@ -162,7 +162,7 @@ impl DescribedSetting {
     }
 }
 
-/// Returns a number as Java writes it, and any other value as it is.
+/// Formats a number as Java does; returns any other value unchanged.
 fn shown(row: &Row, value: String) -> String {
     match (row.kind, value.trim().parse::<f64>()) {
         (Kind::Double { .. }, Ok(number)) if (1e-3..1e7).contains(&number) => format!("{number:?}"),
@@ -178,8 +178,8 @@ fn default_of(row: &Row) -> Option<String> {
     (!is_null).then(|| row.default.to_owned())
 }
 
-/// Describes every setting of a topic, given its own values and the broker's. Internal ones are shown only if they are
-/// given.
+/// Describes every setting of a topic, given its own values and the broker's. Internal ones are included only if they
+/// are set.
 pub fn describe_topic(
     topic: &SortedMap<String, String>,
     broker: BrokerLayers<'_>,
@@ -211,7 +211,7 @@ pub fn describe_group(
     })
 }
 
-/// Returns a value of the resource itself.
+/// Returns the value set on the topic or group itself.
 fn given(
     row: &Row,
     values: &SortedMap<String, String>,
@@ -220,8 +220,8 @@ fn given(
     values.get(row.name).map(|value| SourcedValue { name: row.name, value: value.clone(), source })
 }
 
-/// Describes every setting of a broker, without the values of secrets. Those that only a running broker can have are
-/// shown only if they are given.
+/// Describes every setting of a broker, with sensitive values redacted. Dynamic-only settings are included only if they
+/// are set.
 pub fn describe_broker(broker: BrokerLayers<'_>) -> impl Iterator<Item = DescribedSetting> {
     let shown = table::rows(Side::Broker).iter().filter(move |row| {
         let mut given = [broker.all, broker.own].into_iter().flatten();
@@ -257,21 +257,21 @@ pub fn describe_broker(broker: BrokerLayers<'_>) -> impl Iterator<Item = Describ
     })
 }
 
-/// A changed setting of a broker under a name that the table does not have: that of a listener's setting, or of a plug-in.
+/// A dynamic broker setting whose name is not in the table: a per-listener setting, or a plug-in's.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct OtherSetting {
     pub name: String,
-    /// `None` for a secret. As in Kafka, everything is one that only a plug-in knows.
+    /// `None` if the value is sensitive. As in Kafka, unknown settings are assumed to be.
     pub value: Option<String>,
     pub source: ConfigSource,
-    /// The setting of which this is a listener's.
+    /// For a per-listener setting, the broker setting that it overrides.
     pub row: Option<&'static Row>,
-    /// The values that it would have without the listener's.
+    /// The values that would apply without the per-listener override.
     pub inherited: Vec<SourcedValue>,
 }
 
-/// Describes the changed settings that the table does not have.
+/// Describes the dynamic settings whose names are not in the table.
 pub fn describe_others(broker: BrokerLayers<'_>) -> Vec<OtherSetting> {
     let layers =
         [(broker.own, ConfigSource::DynamicBroker), (broker.all, ConfigSource::DynamicDefault)];
@@ -296,7 +296,7 @@ pub fn describe_others(broker: BrokerLayers<'_>) -> Vec<OtherSetting> {
     others
 }
 
-/// True for the rates that `server.properties` cannot have (`QuotaConfig.brokerQuotaConfigs`).
+/// True for the throttle rates that can only be set dynamically (`QuotaConfig.brokerQuotaConfigs`).
 pub(crate) fn is_only_dynamic(name: &str) -> bool {
     name.ends_with(".replication.throttled.rate")
         || name == "replica.alter.log.dirs.io.max.bytes.per.second"
@@ -318,7 +318,7 @@ fn value_from(source: ConfigSource, name: &str, broker: BrokerLayers<'_>) -> Opt
     }
 }
 
-/// Returns the broker's values by these names with their units, the one that counts first, and the defaults last.
+/// Returns the broker's values for these synonyms with their unit factors, highest precedence first.
 fn inherited(names: &[Synonym], broker: BrokerLayers<'_>) -> Vec<(SourcedValue, i64)> {
     let mut values = Vec::new();
     for source in [
@@ -385,7 +385,7 @@ mod tests {
         assert_eq!(described("retention.ms", &[], &[for_ever]).0, "-1");
     }
 
-    /// As Apache Kafka 4.4 answers.
+    /// The expected values are those of Apache Kafka 4.4.
     #[test]
     fn a_change_counts_before_the_file_and_brings_the_coarser_synonyms() {
         let file = Settings::new(Side::Broker);

@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::LazyLock};
 
-/// The effect of a setting, by the first word of its row.
+/// Maps the first keyword of a row to its [`Support`].
 macro_rules! support {
     (modelled) => {
         $crate::table::Support::Modelled
@@ -15,12 +15,12 @@ macro_rules! support {
     };
 }
 
-/// The rows of a file, in any order: their effect, name, kind, default (empty where Kafka has null) and meaning.
+/// Defines a file's rows, in any order: support, name, type, default (empty where Kafka has null) and description.
 macro_rules! settings {
     ($($support:ident $name:literal: $kind:expr => $default:literal, $meaning:literal;)+) => {
         pub(in $crate::table) const ROWS: &[$crate::table::Row] = &[$($crate::table::Row {
             name: $name,
-            // Replaced when the rows of a side are gathered.
+            // A placeholder, replaced when the rows of a side are collected.
             side: $crate::table::Side::Broker,
             kind: $kind,
             default: $default,
@@ -38,7 +38,7 @@ mod producer;
 mod shared;
 mod topic;
 
-/// The configuration to which a name belongs.
+/// The kind of resource or client that a setting configures.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[allow(missing_docs)]
 pub enum Side {
@@ -81,14 +81,14 @@ pub enum Kind {
     Text,
     /// The name of a Java class.
     Class,
-    /// A text that is never shown.
+    /// A sensitive string, which is never displayed.
     Password,
     OneOf(&'static [&'static str]),
-    /// Comma-separated; each part one of these, or anything if empty.
+    /// A comma-separated list of these values, or of any values if the slice is empty.
     List(&'static [&'static str]),
 }
 
-/// The effect of a setting here.
+/// Whether Retrial implements a setting.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Support {
     /// The setting has the effect that it has in Kafka.
@@ -96,7 +96,7 @@ pub enum Support {
     /// Kafka has the setting, but here it has no effect. Setting it is an error unless the scenario lists it in
     /// `ignored`.
     NotModelled,
-    /// The setting has its effect with `retrial serve`, and none in a trial.
+    /// The setting takes effect in `retrial serve`, but not in a trial.
     Served,
 }
 
@@ -110,7 +110,7 @@ pub struct Row {
     /// As text; empty where Kafka has null.
     pub default: &'static str,
     pub support: Support,
-    /// One or two sentences.
+    /// A description in one or two sentences, for `retrial explain` and the documentation field of DescribeConfigs.
     pub meaning: &'static str,
 }
 
@@ -121,7 +121,7 @@ const BOOLEAN: Kind = Kind::Boolean;
 const TEXT: Kind = Kind::Text;
 const CLASS: Kind = Kind::Class;
 const PASSWORD: Kind = Kind::Password;
-/// Comma-separated, with any parts.
+/// A comma-separated list of any values.
 const LIST: Kind = Kind::List(&[]);
 const ANY_INT: Kind = int(i32::MIN as i64);
 const ANY_LONG: Kind = long(i64::MIN);
@@ -156,7 +156,10 @@ const fn list_of(allowed: &'static [&'static str]) -> Kind {
 }
 
 impl Row {
-    /// Checks `text` as a value. The error says what is wrong and what is allowed.
+    /// Validates `text` against the setting's type and range.
+    ///
+    /// # Errors
+    /// A message that says what is allowed.
     pub fn check(&self, text: &str) -> Result<(), String> {
         let text = text.trim();
         match self.kind {
@@ -176,7 +179,7 @@ impl Row {
             Kind::Text | Kind::Class | Kind::Password => Ok(()),
             Kind::OneOf(allowed) => check_one_of(text, allowed),
             Kind::List([]) => Ok(()),
-            // Without a policy all segments stay (KIP-1161).
+            // An empty policy is valid, and keeps all segments (KIP-1161).
             Kind::List(_) if text.is_empty() && self.name.ends_with("cleanup.policy") => Ok(()),
             Kind::List(allowed) => text
                 .split(',')
@@ -196,7 +199,7 @@ fn check_one_of(text: &str, allowed: &[&str]) -> Result<(), String> {
     }
 }
 
-/// Returns all rows of one side, by name.
+/// Returns all rows of one side, sorted by name.
 pub fn rows(side: Side) -> &'static [Row] {
     match side {
         Side::Broker => &BROKER,
@@ -228,7 +231,7 @@ static GROUP: LazyLock<Vec<Row>> =
 
 /// Returns a client's own settings, those of all clients, and those that clients share with brokers.
 fn client_rows(side: Side, own: &[Row]) -> Vec<Row> {
-    // `retrial serve` serves brokers.
+    // `Served` applies only to brokers; simulated clients implement none of these.
     let shared = shared::ROWS.iter().map(|row| Row { support: Support::NotModelled, ..*row });
     gathered(side, client::ROWS.iter().chain(own).copied().chain(shared))
 }

@@ -1,14 +1,14 @@
-//! The table against the views: exactly the settings marked as modelled are read.
+//! Checks the table against the views: a setting is read if and only if it is marked as modelled.
 
 use super::{
     BrokerConfig, ConsumerConfig, Kind, ProducerConfig, Row, Settings, Side, Support, find, rows,
 };
 
-/// Returns all that a side's view reads, or the errors for these settings.
+/// Renders a side's typed view of these settings, or its errors.
 fn view(settings: &Settings) -> String {
     match settings.side() {
         Side::Broker => {
-            // The settings kept for descriptions do not count as read.
+            // The raw settings that are kept for DescribeConfigs do not count as read.
             let settings_apart =
                 |config| BrokerConfig { settings: Settings::new(Side::Broker), ..config };
             format!("{:?}", BrokerConfig::from_settings(settings).map(settings_apart))

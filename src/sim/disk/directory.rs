@@ -1,8 +1,8 @@
-//! The tree of names, and its changes that a power loss may undo.
+//! The directory tree, and the unsynced changes to it that a power loss may undo.
 //!
-//! A change (create, remove, rename) sets one or two names at once and is atomic. A power loss keeps any set of
-//! unsynced changes, together with all earlier changes of the same names and files. A journaling file system could keep
-//! the same, and the tree is always consistent.
+//! A change (create, remove, rename) atomically updates one or two directory entries. Any subset of the unsynced
+//! changes may survive a power loss, together with all earlier changes to the same entries and inodes. A journaling
+//! file system could leave the same states, and the tree is always consistent.
 
 use retrial_env::Lock;
 use std::collections::{BTreeMap, BTreeSet};
@@ -68,7 +68,7 @@ impl Directory {
     }
 }
 
-/// A name in a directory, and its node after the change.
+/// An update of one directory entry; `node` is `None` if the entry is removed.
 struct Setting {
     directory: Arc<Directory>,
     name: Arc<str>,
@@ -78,7 +78,7 @@ struct Setting {
 struct Change {
     number: u64,
     settings: Vec<Setting>,
-    /// The file or directory that was moved, created or removed.
+    /// The id of the file or directory that was created, renamed or removed.
     subject: u64,
 }
 
@@ -88,14 +88,14 @@ pub(super) struct Tree {
     changes: u64,
 }
 
-/// A path, split into its directory and the name in it.
+/// A resolved path: the parent directory and the final component.
 pub(super) struct Place<'p> {
     pub directory: Arc<Directory>,
     pub name: &'p str,
 }
 
 impl Place<'_> {
-    /// Returns the node that is there.
+    /// Looks up the entry. Fails with `NotFound` if there is none.
     pub(crate) fn node(&self) -> io::Result<Node> {
         self.directory.get(self.name).ok_or(ErrorKind::NotFound.into())
     }
@@ -118,7 +118,7 @@ impl Tree {
         for name in path.split('/') {
             directory = match directory.get(name) {
                 Some(Node::Directory(next)) => next,
-                // No directory has a name that `check` refuses.
+                // An invalid component never exists, so the path needs validating only when a lookup fails.
                 Some(Node::File(_)) => {
                     return Err(check(path).err().unwrap_or(error(ErrorKind::NotADirectory, path)));
                 }
@@ -128,7 +128,7 @@ impl Tree {
         Ok(directory)
     }
 
-    /// Returns the place of `path`; its directory must exist.
+    /// Resolves `path`. Its parent directory must exist.
     pub(crate) fn place<'p>(&self, path: &'p str) -> io::Result<Place<'p>> {
         let (parent, name) = path.rsplit_once('/').unwrap_or(("", path));
         if path.starts_with('/') || !is_name(name) {
@@ -166,7 +166,7 @@ impl Tree {
         self.pending.push(Change { number: self.changes, settings, subject });
     }
 
-    /// Returns the number of the latest change, up to which a sync that begins now covers changes.
+    /// Returns the sequence number of the latest change. A sync that starts now covers changes up to this one.
     pub(crate) fn latest_change(&self) -> u64 {
         self.changes
     }
@@ -175,7 +175,8 @@ impl Tree {
         !self.pending.iter().any(|change| change.touches(directory))
     }
 
-    /// Makes changes of `directory` up to number `last` durable, and all earlier changes of the same names and files.
+    /// Makes the changes to `directory` up to sequence number `last` durable, along with the earlier changes on which
+    /// they depend.
     pub(crate) fn sync(&mut self, directory: &Arc<Directory>, last: u64) {
         self.commit(|change| change.number <= last && change.touches(directory));
     }
@@ -188,8 +189,8 @@ impl Tree {
         survivors
     }
 
-    /// Makes the changes durable for which `wanted` returns true, and those on which they depend. It calls `wanted`
-    /// from the newest change to the oldest.
+    /// Makes durable the changes for which `wanted` returns true, and those on which they depend. `wanted` is called
+    /// newest change first. Returns the number of changes made durable.
     fn commit(&mut self, mut wanted: impl FnMut(&Change) -> bool) -> u64 {
         let mut names = BTreeSet::new();
         let mut subjects = BTreeSet::new();
@@ -222,7 +223,7 @@ impl Tree {
         found
     }
 
-    /// Returns the file at `path` after a power loss that no unsynced change survives.
+    /// Looks up `path` using durable entries only, as after a power loss that no unsynced change survives.
     pub(crate) fn durable_file(&self, path: &str) -> Option<Arc<FileNode>> {
         check(path).ok()?;
         let (parent, name) = path.rsplit_once('/').unwrap_or(("", path));
@@ -283,12 +284,12 @@ fn collect(prefix: &str, directory: &Arc<Directory>, found: &mut Vec<(String, Ar
     }
 }
 
-/// Returns the names on the way to a path that was checked.
+/// Returns the components of a validated path.
 pub(super) fn parts(path: &str) -> impl Iterator<Item = &str> {
     path.split('/').filter(|part| !part.is_empty())
 }
 
-/// Refuses a path with an empty name, `.` or `..`.
+/// Rejects a path with an empty component, `.` or `..`.
 pub(super) fn check(path: &str) -> io::Result<()> {
     if path.is_empty() || path.split('/').all(is_name) {
         return Ok(());

@@ -1,4 +1,4 @@
-//! The faults that a nemesis can cause on a disk, and a test's view of the content.
+//! Disk fault injection for the nemesis, and inspection of disk contents for tests.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -14,10 +14,10 @@ pub struct DiskOptions {
     pub capacity: Option<u64>,
     /// How long a sync with dirty pages takes.
     pub sync_latency: Latency,
-    /// Chance that an unsynced page, length or change of a directory survives a power loss. `NEVER` leaves only synced
-    /// content, `ALWAYS` the same as a kill.
+    /// Probability that an unsynced page, file length or directory change survives a power loss. `NEVER` keeps only
+    /// what was synced; `ALWAYS` behaves like a kill.
     pub survival: Chance,
-    /// Chance that a surviving page is torn: some of its sectors are from another of its versions.
+    /// Probability that a surviving page is torn, so that some of its sectors still have their old contents.
     pub torn: Chance,
 }
 
@@ -35,7 +35,7 @@ impl Default for DiskOptions {
     }
 }
 
-/// The calls that a fault hits.
+/// The class of operations that a fault affects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum Operation {
@@ -44,33 +44,33 @@ pub enum Operation {
     Write,
     /// Syncs of files.
     Sync,
-    /// Creating, renaming and removing.
+    /// Directory operations: create, rename and remove.
     Change,
     /// Syncs of directories.
     SyncDirectory,
 }
 
-/// The result of a call that a fault hits.
+/// What happens to an operation that a fault affects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Effect {
-    /// An I/O error. A failed write does nothing. A failed sync leaves its pages *clean but not durable*: the next sync
-    /// does not write them either, as on Linux.
+    /// The operation fails with `EIO`. A failed write changes nothing. As on Linux ("fsyncgate"), a failed sync leaves
+    /// its pages *clean but not durable*, so the next sync does not write them either.
     Error,
-    /// The sync returns success but does nothing, and leaves the pages dirty. For other operations this is
-    /// [`Effect::Error`].
+    /// The sync reports success without doing anything, and the pages stay dirty. For other operations this is the same
+    /// as [`Effect::Error`].
     Lie,
 }
 
-/// How many calls a fault hits.
+/// How many operations a fault affects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum Repeat {
-    /// The next so many matching operations.
+    /// The next `n` matching operations.
     Next(u32),
     Always,
 }
 
-/// One fault on a disk. If several match, the one added first acts.
+/// An injected disk fault. If several match an operation, the oldest applies.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct DiskFault {
@@ -81,7 +81,7 @@ pub struct DiskFault {
     pub repeat: Repeat,
 }
 
-/// The handle of a nemesis to one machine's disk. Cheap to clone.
+/// A handle for injecting faults into one machine's disk and inspecting it. Cheap to clone.
 #[derive(Clone)]
 pub struct DiskControl {
     pub(super) storage: Arc<Storage>,
@@ -92,8 +92,8 @@ impl DiskControl {
         DiskControl { storage }
     }
 
-    /// Sets the capacity; a write that needs more fails with `StorageFull`. A capacity below the bytes in use loses
-    /// nothing, but every growth fails.
+    /// Sets the capacity in bytes. A write that exceeds it fails with `StorageFull` (`ENOSPC`). A capacity below the
+    /// current usage loses no data, but no file can grow.
     pub fn set_capacity(&self, bytes: Option<u64>) {
         self.storage.settings.lock().options.capacity = bytes;
         self.note(1);
@@ -104,13 +104,13 @@ impl DiskControl {
         self.storage.used()
     }
 
-    /// Sets the time that later syncs take.
+    /// Sets the latency of future syncs.
     pub fn set_sync_latency(&self, latency: Latency) {
         self.storage.settings.lock().options.sync_latency = latency;
         self.note(2);
     }
 
-    /// Sets the chances that an unsynced page survives a power loss, and that it is torn.
+    /// Sets the probabilities that an unsynced page survives a power loss, and that it is torn.
     pub fn set_survival(&self, survival: Chance, torn: Chance) {
         let mut settings = self.storage.settings.lock();
         settings.options.survival = survival;
@@ -119,18 +119,18 @@ impl DiskControl {
         self.note(7);
     }
 
-    /// Returns the options as they are now, with all changes.
+    /// Returns the current options.
     pub fn options(&self) -> DiskOptions {
         self.storage.settings.lock().options.clone()
     }
 
-    /// Adds a fault, which stays until it is used up or the disk heals.
+    /// Injects a fault. It stays active until its count is used up or the disk is healed.
     pub fn add_fault(&self, fault: DiskFault) {
         self.storage.settings.lock().faults.push(fault);
         self.note(3);
     }
 
-    /// Removes all faults and restores the options with which the machine was added. Corrupt bytes stay.
+    /// Removes all faults and restores the machine's original disk options. Corrupted data stays corrupted.
     pub fn heal(&self) {
         let mut settings = self.storage.settings.lock();
         settings.faults.clear();
@@ -139,8 +139,11 @@ impl DiskControl {
         self.note(4);
     }
 
-    /// Flips bits in the 512-byte sector at `position`, on the disk and in the page cache. Fails with `InvalidInput` if
-    /// the file has no such sector.
+    /// Flips bits of one random byte in the 512-byte sector that contains `position`, both on disk and in the page
+    /// cache.
+    ///
+    /// # Errors
+    /// `NotFound` or `IsADirectory` if `path` is not a file; `InvalidInput` if the file has no such sector.
     pub fn corrupt(&self, path: &str, position: u64) -> io::Result<()> {
         let Node::File(file) = self.storage.tree.lock().node(path)? else {
             return Err(error(io::ErrorKind::IsADirectory, path));
@@ -153,8 +156,11 @@ impl DiskControl {
         }
     }
 
-    /// Writes bytes over those at `position`, on the disk and in the page cache, as no program would. Fails with
-    /// `InvalidInput` if the file does not reach as far.
+    /// Overwrites the bytes at `position`, both on disk and in the page cache, bypassing the normal write path.
+    ///
+    /// # Errors
+    /// `NotFound` or `IsADirectory` if `path` is not a file; `InvalidInput` if the range extends past the end of the
+    /// file.
     pub fn overwrite(&self, path: &str, position: u64, bytes: &[u8]) -> io::Result<()> {
         let Node::File(file) = self.storage.tree.lock().node(path)? else {
             return Err(error(io::ErrorKind::IsADirectory, path));
@@ -166,15 +172,17 @@ impl DiskControl {
         }
     }
 
-    /// Removes all files, as if the disk had been replaced. Panics while the machine runs, because the effect on a
-    /// process would be undefined.
+    /// Removes all files, as if the disk had been replaced.
+    ///
+    /// # Panics
+    /// If the machine is running, because the effect on its process would be undefined.
     pub fn wipe(&self) {
         assert!(!self.storage.in_use(), "a disk is wiped while its machine is stopped");
         self.note(6);
         self.storage.wipe();
     }
 
-    /// Returns a file's content as a process would read it now, without faults.
+    /// Returns a file's contents from the page cache, ignoring injected faults.
     pub fn read(&self, path: &str) -> io::Result<Vec<u8>> {
         match self.storage.tree.lock().node(path)? {
             Node::File(file) => Ok(file.state.lock().cached_content()),
@@ -182,7 +190,8 @@ impl DiskControl {
         }
     }
 
-    /// Returns the part of a file that is certainly durable; `None` if not even its name is.
+    /// Returns the contents that are guaranteed to survive a power loss, or `None` if the file's directory entry is not
+    /// durable.
     pub fn read_durable(&self, path: &str) -> Option<Vec<u8>> {
         let file = self.storage.tree.lock().durable_file(path)?;
         let content = file.state.lock().durable_content();
@@ -195,7 +204,7 @@ impl DiskControl {
         Tree::files(&root).into_iter().map(|(path, _)| path).collect()
     }
 
-    /// Returns the names in a directory, sorted; none if there is no such directory.
+    /// Returns the sorted entries of a directory; empty if it does not exist.
     pub fn names(&self, directory: &str) -> Vec<String> {
         match self.storage.tree.lock().node(directory) {
             Ok(Node::Directory(directory)) => directory.names(),
@@ -203,7 +212,7 @@ impl DiskControl {
         }
     }
 
-    /// Returns the files in a directory by name, with their sizes in bytes; none if there is no such directory.
+    /// Returns the name and size in bytes of each file in a directory; empty if it does not exist.
     pub fn sizes(&self, directory: &str) -> Vec<(String, u64)> {
         let Ok(Node::Directory(directory)) = self.storage.tree.lock().node(directory) else {
             return Vec::new();

@@ -1,9 +1,9 @@
-//! One file: its bytes in the page cache, and the durable content of its dirty pages.
+//! One file: its contents in the page cache, and the on-disk contents of its dirty pages.
 //!
-//! The cache is one contiguous buffer, so reads and appends are plain copies. Before a page becomes dirty, an image of
-//! it is kept. The image has the durable content or, during a sync, the content that the sync will make durable. So
-//! images are in layers, oldest first: `unsyncable`, one per sync in progress, `dirty`. A page's oldest image is its
-//! content on the disk; a page without an image is durable as it is.
+//! The cache is one contiguous buffer, so reads and appends are plain copies. Before a page is dirtied, its
+//! before-image is saved. That image holds the durable contents or, during a sync, the contents that the sync will make
+//! durable. Images therefore form layers, oldest first: `unsyncable`, one per sync in progress, and `dirty`. A page's
+//! oldest image is what is on disk; a page without an image is durable as it is.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,7 +14,7 @@ use crate::chance::Chance;
 pub(super) const PAGE: u64 = 4096;
 pub(super) const SECTOR: usize = 512;
 
-/// A former state of a page: `valid` bytes were within the file, and those after `bytes` are zeros.
+/// An earlier version of a page. `valid` bytes of it were within the file; anything past `bytes` is zeros.
 #[derive(Clone)]
 struct Image {
     bytes: Box<[u8]>,
@@ -32,24 +32,25 @@ struct SyncLayer {
 
 #[derive(Default)]
 pub(super) struct FileState {
-    /// The beginning of the file; the rest, up to `len`, is zeros that take no space.
+    /// The allocated prefix of the file. The rest, up to `len`, is a hole.
     data: Vec<u8>,
     len: u64,
     durable_len: u64,
     dirty: Layer,
-    /// The last page made dirty, because appends touch the same page repeatedly.
+    /// The most recently dirtied page: a fast path for appends, which touch the same page repeatedly.
     last_dirtied: Option<u64>,
     syncing: VecDeque<SyncLayer>,
-    /// Images of pages that a failed sync left clean: no later sync covers them.
+    /// Images of pages that a failed sync marked clean. Later syncs do not cover them.
     unsyncable: Layer,
-    /// True if the file has a name, so that its bytes count against the disk's capacity.
+    /// True until the file is unlinked. Only linked files count against the disk's capacity.
     pub linked: bool,
-    /// When the last sync in progress ends: syncs of one file end in the order in which they began.
+    /// Completion time of the latest sync, in virtual nanoseconds. Syncs of one file complete in the order in which
+    /// they started.
     pub last_sync_due: u64,
 }
 
 impl FileState {
-    /// Returns a new file with a name.
+    /// Returns a new, empty, linked file.
     pub(crate) fn linked() -> Self {
         FileState { linked: true, ..FileState::default() }
     }
@@ -58,7 +59,7 @@ impl FileState {
         self.len
     }
 
-    /// Returns the bytes that the file takes on the disk.
+    /// Returns the allocated size in bytes, which excludes a trailing hole.
     pub(crate) fn footprint(&self) -> u64 {
         self.data.len() as u64
     }
@@ -98,7 +99,7 @@ impl FileState {
 
     pub(crate) fn set_len(&mut self, len: u64) {
         if len < self.len {
-            // The rest of the file is zeros, which do not change.
+            // Pages in the trailing hole read as zeros either way, so they need no image.
             for page in len / PAGE..self.footprint().div_ceil(PAGE) {
                 self.make_dirty(page);
             }
@@ -107,7 +108,7 @@ impl FileState {
         self.len = len;
     }
 
-    /// Keeps an image of `page` before it changes, unless one is kept already.
+    /// Saves the before-image of `page`, unless it is dirty already.
     fn make_dirty(&mut self, page: u64) {
         if self.last_dirtied == Some(page) {
             return;
@@ -138,7 +139,7 @@ impl FileState {
         self.dirty.is_empty() && self.syncing.is_empty() && self.len == self.durable_len
     }
 
-    /// Begins a sync of all pages that are dirty now, and returns their number.
+    /// Starts a sync of the currently dirty pages, and returns how many there are.
     pub(crate) fn begin_sync(&mut self, id: u64) -> u64 {
         let pages = std::mem::take(&mut self.dirty);
         let count = pages.len() as u64;
@@ -147,14 +148,14 @@ impl FileState {
         count
     }
 
-    /// Completes the sync `id`. An unknown id belongs to a sync that a power loss ended.
+    /// Completes the sync `id`. An unknown id belongs to a sync that a power loss interrupted.
     pub(crate) fn complete_sync(&mut self, id: u64) {
         if let Some(layer) = self.end_sync(id) {
             self.durable_len = layer.len;
         }
     }
 
-    /// Fails the sync `id`: its pages are not durable, but count as clean.
+    /// Fails the sync `id`: its pages are marked clean although they are not durable.
     pub(crate) fn fail_sync(&mut self, id: u64) {
         if let Some(layer) = self.end_sync(id) {
             for (page, image) in layer.pages {
@@ -166,7 +167,7 @@ impl FileState {
         }
     }
 
-    /// Ends the sync `id` without effect; its pages are as dirty as before.
+    /// Completes the sync `id` without effect: its pages become dirty again.
     pub(crate) fn skip_sync(&mut self, id: u64) {
         if let Some(layer) = self.end_sync(id) {
             self.last_dirtied = None;
@@ -209,7 +210,7 @@ impl FileState {
         pages
     }
 
-    /// Returns the content that is certainly on the disk.
+    /// Returns the contents that are guaranteed to be on disk.
     pub(crate) fn durable_content(&self) -> Vec<u8> {
         let mut content = self.content(self.durable_len, |images, _newest| images[0].clone());
         content.resize(self.durable_len as usize, 0);
@@ -272,8 +273,8 @@ impl FileState {
         };
     }
 
-    /// Returns a length that the file may have after a power loss: the newest or that of a sync in progress. A growing
-    /// file may also have any length between the durable one and the newest, because it grows write by write.
+    /// Picks the file's length after a power loss: the current one, or that of a sync in progress. A file grows write
+    /// by write, so a growing file may also end anywhere between its durable and its current length.
     fn surviving_len(&self, rng: &mut impl Rng) -> u64 {
         let mut lens: Vec<u64> = self.syncing.iter().map(|layer| layer.len).collect();
         lens.push(self.len);
@@ -283,8 +284,8 @@ impl FileState {
         lens[rng.random_range(0..lens.len())]
     }
 
-    /// Flips bits of one byte in the sector at `position`, in the cache and on the disk. False if the file has no such
-    /// sector.
+    /// Flips bits of one byte in the sector at `position`, in the cache and on disk. Returns false if the file has no
+    /// such sector.
     pub(crate) fn corrupt(&mut self, position: u64, rng: &mut impl Rng) -> bool {
         let sector = position / SECTOR as u64 * SECTOR as u64;
         let room = (self.data.len() as u64).saturating_sub(sector).min(SECTOR as u64);
@@ -297,7 +298,7 @@ impl FileState {
         true
     }
 
-    /// Writes bytes into the cache and to the disk at once. False if the file does not reach as far.
+    /// Overwrites bytes both in the cache and on disk. Returns false if the range extends past the end of the file.
     pub(crate) fn overwrite(&mut self, position: u64, bytes: &[u8]) -> bool {
         let start = position as usize;
         if start + bytes.len() > self.data.len() {
@@ -309,7 +310,7 @@ impl FileState {
         true
     }
 
-    /// Changes a byte in the cache, and on the disk in each state that it may have there.
+    /// Changes a byte in the cache and in every image of its page.
     fn damage(&mut self, at: usize, change: impl Fn(u8) -> u8) {
         self.data[at] = change(self.data[at]);
         let page = at as u64 / PAGE;
@@ -330,7 +331,7 @@ impl Image {
         bytes
     }
 
-    /// Returns this image written over `base`: after its own end the old bytes remain.
+    /// Overlays this image on `base`. Bytes past the end of this image keep their old values.
     fn over(&self, base: &Image) -> Image {
         let mut bytes = self.bytes.to_vec();
         bytes.resize(self.valid, 0);
@@ -340,7 +341,7 @@ impl Image {
         Image { valid: bytes.len(), bytes: bytes.into_boxed_slice() }
     }
 
-    /// Takes each sector at random from here or from `other`.
+    /// Simulates a torn write: each sector comes at random from this image or from `other`.
     fn tear(&mut self, other: &Image, rng: &mut impl Rng) {
         let mut mine = self.padded();
         let other = other.padded();

@@ -1,16 +1,16 @@
-//! The simulated disk: a page cache over the durable content, and disk faults.
+//! The simulated disk: a page cache on top of durable storage, with fault injection.
 //!
-//! - `file`: one file's bytes, its dirty pages, and their durable content.
-//! - `directory`: the tree of names, with changes that are not durable yet.
-//! - `storage`: a machine's disk as a whole: capacity, syncs in progress, power loss; `env::Disk`.
-//! - [`faults`]: the faults of a nemesis, and a test's view of the content.
+//! - `file`: one file's contents, its dirty pages, and their on-disk versions.
+//! - `directory`: the directory tree and its unsynced changes.
+//! - `storage`: a whole disk, with capacity, syncs in progress and power loss. Implements `env::Disk`.
+//! - [`faults`]: fault injection, and inspection for tests.
 //!
-//! A write makes 4 KiB pages dirty. A sync makes the pages durable that were dirty when it began. It takes its latency,
-//! and completes even if its process has died. After a power loss:
-//! - each unsynced page has, with [`DiskOptions::survival`], one of its versions since the last sync, sometimes torn at
-//!   512-byte sectors;
-//! - an unsynced length has one of its values;
-//! - unsynced directory changes survive as a set that a journal could have kept.
+//! A write dirties 4 KiB pages. A sync makes durable the pages that were dirty when it started. It takes virtual time,
+//! and completes even if the calling process has died. After a power loss:
+//! - each unsynced page reverts to its durable contents or, with probability [`DiskOptions::survival`], keeps one of
+//!   its later versions, possibly torn at 512-byte sector boundaries;
+//! - an unsynced file length takes one of the values that it has had;
+//! - a subset of the unsynced directory changes survives, which a journaling file system could also have kept.
 
 mod directory;
 pub(crate) mod faults;

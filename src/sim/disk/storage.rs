@@ -141,7 +141,7 @@ impl Storage {
         self.used.fetch_sub(bytes, Ordering::Relaxed);
     }
 
-    /// Stops counting the files of `node` as used.
+    /// Releases the space used by all files at or below `node`.
     fn unlink(&self, node: &Node) {
         let files = match node {
             Node::File(file) => vec![file.clone()],
@@ -176,12 +176,12 @@ impl Storage {
     }
 }
 
-/// Returns the error of a broken device. Rust has no portable kind for `EIO`.
+/// Returns the equivalent of `EIO`, for which Rust has no portable `ErrorKind`.
 fn failure(path: &str) -> io::Error {
     io::Error::other(format!("{path}: input/output error"))
 }
 
-/// `env::Disk` of one process. It fails once the process is dead.
+/// One process's `env::Disk`. Once the process is dead, it can no longer open or modify files.
 pub(crate) struct SimDisk {
     pub storage: Arc<Storage>,
     pub process: Arc<Process>,
@@ -409,12 +409,12 @@ fn ready(result: io::Result<()>) -> BoxFuture<'static, io::Result<()>> {
 
 enum Target {
     File(Arc<FileNode>, u64),
-    /// A directory and the last of its changes that the sync covers.
+    /// A directory, and the sequence number of the last change that the sync covers.
     Directory(Arc<Directory>, u64),
 }
 
-/// A sync in progress. A timer's wake ends it, so that the kernel finishes the sync of a dead process. After a power
-/// loss it has no effect.
+/// A sync in progress. It is completed by a timer's waker rather than by a task, so that it finishes even if the
+/// process dies, as in a real kernel. A power loss voids it.
 struct SyncInProgress {
     storage: Arc<Storage>,
     target: Target,

@@ -10,7 +10,7 @@ use super::*;
 use crate::tests::{boot, with_machines};
 use crate::{Chance, Latency, MachineOptions, World, WorldOptions};
 
-/// Runs `body` with one seed on a running machine `m`; the test acts for its process.
+/// Runs `body` with one seed on a running machine `m`; the test plays the role of its process.
 fn with_seed<T, F: Future<Output = T>>(seed: u64, body: impl FnOnce(World, Env) -> F) -> T {
     with_machines(seed, &["m"], async |world| {
         let env = boot(&world, "m").await;
@@ -517,8 +517,8 @@ async fn act(world: &World, env: &mut Env, model: &mut Model, step: &Step) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
-    /// The page cache behaves like plain vectors under any syncs, faults and kills, and its accounting is right. After
-    /// a successful sync of all files a power loss changes nothing.
+    /// The page cache behaves like plain vectors under any mix of syncs, faults and kills, and its space accounting is
+    /// correct. Once all files are synced, a power loss changes nothing.
     #[test]
     fn the_page_cache_is_a_map_of_vectors(
         seed in 0..1000u64,

@@ -1,15 +1,16 @@
-//! One connection: two queues of bytes, and the packets between them.
+//! One TCP connection: a byte queue per direction, and the segments in flight.
 //!
-//! Each direction keeps all its bytes in one buffer, first the readable ones and then those in flight. So a byte is
-//! copied once in and once out, and an arrival only moves the border. The segments in flight are in a separate queue,
-//! each with one timer. They arrive in order, so the n-th timer of a direction always belongs to its n-th segment.
+//! Each direction keeps all of its bytes in one buffer: first the readable ones, then those in flight. A byte is
+//! therefore copied once in and once out, and delivering a segment only moves the boundary. Segments in flight are
+//! tracked in a separate queue, with one timer each. They arrive in order, so a direction's n-th timer always belongs
+//! to its n-th segment.
 //!
 //! Invariants of a direction:
-//! - `buffer.len()` = `readable` + the sum of `Data` segments in `flight`;
-//! - the first `stalled` segments of `flight` reached a blocked link and wait for a retry; the timers of the others
+//! - `buffer.len()` = `readable` + the total size of the `Data` segments in `flight`;
+//! - the first `stalled` segments of `flight` hit a blocked link and await retransmission; the timers of the others
 //!   have not fired yet;
-//! - after the receiving end closed nothing is readable, and bytes that arrive are answered with a reset;
-//! - bytes unread at a reset are read before it, and later ones are never read.
+//! - once the receiver has closed, nothing is readable, and arriving data triggers an RST;
+//! - data received before an RST can still be read; later data never can.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, IoSlice};
@@ -25,7 +26,7 @@ use super::messages::{Message, head_of};
 use crate::machine::Process;
 use crate::trace::{Event, fingerprint};
 
-/// Bytes that a direction holds before its writer waits: 64 KiB of the sender's buffer and 64 KiB of the receiver's.
+/// Bytes that a direction buffers before the writer blocks: a 64 KiB send buffer plus a 64 KiB receive buffer.
 pub(super) const CAPACITY: usize = 128 * 1024;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -63,7 +64,7 @@ struct Segment {
     payload: Payload,
     sent: u64,
     due: u64,
-    /// The index of the message that is whole with this segment, if messages are kept.
+    /// The index of the recorded message that this segment completes, if messages are being recorded.
     message: Option<u32>,
 }
 
@@ -72,11 +73,11 @@ struct Segment {
 enum Receiver {
     #[default]
     Open,
-    /// The process closed it. The kernel waits for the other side's end, and answers bytes with a reset.
+    /// The process closed the socket. The kernel waits for the peer's FIN, and responds to data with an RST.
     Closed,
-    /// The kernel does not know the connection, and answers bytes and an end with a reset.
+    /// The kernel has no state for the connection, and responds to data or a FIN with an RST.
     Unknown,
-    /// Closed or unknown, after a reset; the kernel sends no more answers.
+    /// An RST has been sent or received; further segments are dropped.
     Silent,
 }
 
@@ -119,7 +120,7 @@ impl Direction {
         self.readable = 0;
     }
 
-    /// Checks what the module's documentation says of a direction.
+    /// Asserts the invariants listed in the module documentation.
     fn check_invariants(&self) {
         let flying: usize = self.flight.iter().map(|segment| segment.payload.bytes()).sum();
         let held = self.buffer.len();
@@ -132,7 +133,7 @@ impl Direction {
         assert!(!is_closed || readable == 0, "{readable} bytes readable at a closed end");
     }
 
-    /// Drops the segments from `first` on, with their bytes; their timers do nothing.
+    /// Drops the segments from index `first` onwards, with their data. Their timers become no-ops.
     fn lose_from(&mut self, first: usize) {
         let lost: usize = self.flight.range(first..).map(|segment| segment.payload.bytes()).sum();
         self.buffer.truncate(self.buffer.len() - lost);
@@ -149,7 +150,7 @@ pub(super) struct Connection {
     /// `links[side]` is the link from that side to the other.
     pub links: [Arc<Link>; 2],
     fabric: Arc<Fabric>,
-    /// For work that the kernel does later.
+    /// For work deferred to the kernel task.
     itself: Weak<Connection>,
     state: Lock<Ends>,
 }
@@ -158,7 +159,7 @@ pub(super) struct Connection {
 #[derive(Default)]
 struct Ends {
     established: bool,
-    /// True if a machine between the ends has forgotten the connection: nothing arrives any more.
+    /// True once a middlebox has dropped its state for the connection: every packet is blackholed.
     forgotten: bool,
     owners: [Option<Arc<Process>>; 2],
     /// `directions[side]` has the bytes that this side sends.
@@ -298,20 +299,20 @@ impl Connection {
         }
     }
 
-    /// Answers `side` with a reset, once.
+    /// Sends one RST back to `side`.
     fn answer_with_reset(&self, direction: &mut Direction, side: usize) {
         direction.receiver = Receiver::Silent;
         self.defer(|connection| KernelWork::Reset(connection, 1 - side));
     }
 
-    /// Leaves work to the kernels' task, because a timer's wake must not send.
+    /// Defers work to the kernel task, because a timer's waker must not send packets.
     fn defer(&self, work: impl FnOnce(Arc<Connection>) -> KernelWork) {
         if let Some(connection) = self.itself.upgrade() {
             self.fabric.kernel.push(work(connection));
         }
     }
 
-    /// Breaks the connection for the receiver of `side`'s packets.
+    /// Applies an RST at the receiver of `side`'s packets.
     fn break_end(state: &mut Ends, side: usize) {
         let refused = side == 1 && !state.established;
         let kind = if refused { ErrorKind::ConnectionRefused } else { ErrorKind::ConnectionReset };
@@ -319,7 +320,7 @@ impl Connection {
         inbound.read_error.get_or_insert(kind);
         inbound.receiver = Receiver::Silent;
         inbound.wake_reader();
-        // As on Linux, a write after an end of file fails with a broken pipe.
+        // As on Linux, a write fails with `EPIPE` if a FIN was received before the RST.
         let kind = if inbound.end_of_file { ErrorKind::BrokenPipe } else { kind };
         let outbound = &mut state.directions[1 - side];
         outbound.write_error.get_or_insert(kind);
@@ -396,7 +397,7 @@ impl Connection {
             inbound.check_invariants();
             return Poll::Ready(Ok(()));
         }
-        // After an end of file all reads return it, even if a reset follows.
+        // Once a FIN has arrived, every read returns end of file, even if an RST follows.
         if inbound.end_of_file {
             return Poll::Ready(Ok(()));
         }
@@ -410,7 +411,8 @@ impl Connection {
         Poll::Pending
     }
 
-    /// Wakes a waiting writer after the latency of the link back, and only if a quarter of the capacity is free.
+    /// Models a window update: once a quarter of the capacity is free, wakes a blocked writer after the latency of the
+    /// reverse link.
     fn make_room(&self, inbound: &mut Direction, reader: usize) {
         if inbound.writer.is_some()
             && CAPACITY - inbound.buffer.len() >= CAPACITY / 4
@@ -485,7 +487,7 @@ impl Connection {
         }
     }
 
-    /// Ends the stream from `side`; the other direction stays open.
+    /// Half-closes the connection, like shutdown(2) with `SHUT_WR`: sends a FIN from `side`.
     pub(crate) fn finish(&self, side: usize, arrivals: &Waker) -> io::Result<()> {
         let outbound = &mut self.state.lock().directions[side];
         if let Some(kind) = outbound.write_error {
@@ -498,8 +500,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Closes the connection at `side`, for its process or for a killed one. It sends an end of file, or a reset if
-    /// bytes were unread.
+    /// Closes the socket at `side`, on close(2) or process death. Sends a FIN, or an RST if there was unread data.
     pub(crate) fn close(&self, side: usize, arrivals: &Waker) {
         let state = &mut *self.state.lock();
         state.owners[side] = None;
@@ -530,7 +531,7 @@ impl Connection {
         }
     }
 
-    /// Handles a power loss at `side`: its unsent bytes are lost, and it sends nothing to the peer.
+    /// Handles a power loss at `side`: its unsent data is lost, and the peer gets neither a FIN nor an RST.
     pub(crate) fn lose_power(&self, side: usize) {
         let state = &mut *self.state.lock();
         state.owners[side] = None;
@@ -547,25 +548,24 @@ impl Connection {
         outbound.finished = true;
         inbound.reader = None;
         inbound.drop_readable();
-        // Without power the machine answers nothing, because its links are blocked; after a start it answers with a
-        // reset.
+        // While the machine is off its links are blocked, so it does not respond. After it restarts, it responds with
+        // an RST.
         inbound.receiver = Receiver::Unknown;
     }
 
-    /// Sends a reset from `side`, because its kernel does not know the connection.
+    /// Sends an RST from `side`, whose kernel has no state for the connection.
     pub(crate) fn refuse(&self, side: usize, arrivals: &Waker) {
         let state = &mut *self.state.lock();
         state.directions[1 - side].receiver = Receiver::Silent;
         self.put(&mut state.directions[side], side, Payload::Reset, arrivals);
     }
 
-    /// Loses all packets of the connection from now on. Neither end learns of it.
+    /// Blackholes the connection from now on. Neither end is notified.
     pub(crate) fn forget(&self) {
         self.state.lock().forgotten = true;
     }
 
-    /// Breaks the connection at the receiver of `side`'s packets, as a forged reset does. Its kernel no longer knows
-    /// the connection then.
+    /// Injects a forged RST at the receiver of `side`'s packets, whose kernel then drops its state for the connection.
     pub(crate) fn forge_reset(&self, side: usize) {
         let state = &mut *self.state.lock();
         Self::break_end(state, side);
@@ -573,7 +573,7 @@ impl Connection {
     }
 }
 
-/// Bytes that a packet's Ethernet, IP and TCP headers add, for bandwidth.
+/// Per-packet overhead of Ethernet, IP and TCP headers, which counts against bandwidth.
 const HEADER_BYTES: u64 = 66;
 
 /// Returns the direction from `side` and the direction to it.

@@ -28,7 +28,7 @@ struct Ports {
     next: u16,
 }
 
-/// The first port for callers that choose none, as on Linux.
+/// The start of the ephemeral port range, as on Linux.
 const FIRST_EPHEMERAL: u16 = 32768;
 
 impl Host {
@@ -63,11 +63,12 @@ impl Host {
     }
 }
 
-/// Work that follows an arrival. The kernels' task does it because it sends packets, which a timer's wake must not do.
+/// Work triggered by a packet's arrival. It sends packets, which a timer's waker must not do, so it runs in the kernel
+/// task.
 pub(super) enum KernelWork {
-    /// A handshake for this connection arrived.
+    /// A SYN arrived for this connection.
     Connect(Arc<Connection>),
-    /// Bytes arrived for a side that has closed this connection or does not know it.
+    /// Data arrived at a side that has closed this connection or has no state for it.
     Reset(Arc<Connection>, usize),
 }
 
@@ -117,7 +118,7 @@ struct Topology {
     links: BTreeMap<(u32, u32), Arc<Link>>,
     connections: BTreeMap<u64, Weak<Connection>>,
     opened: u64,
-    /// Dropped connections are removed when the table has this size.
+    /// Entries of dropped connections are purged when the table reaches this size.
     sweep_at: usize,
 }
 
@@ -147,7 +148,7 @@ impl Fabric {
         host
     }
 
-    /// Runs the kernels' task, which ends with the world.
+    /// Runs the kernel task, which serves all machines until the world ends.
     pub(crate) async fn run_kernels(self: Arc<Self>) {
         loop {
             match self.kernel.next().await {
@@ -159,7 +160,7 @@ impl Fabric {
         }
     }
 
-    /// Handles a handshake at its host: adds it to the backlog or refuses it.
+    /// Handles a SYN: queues the connection in the listener's backlog, or refuses it.
     fn accept(&self, connection: &Arc<Connection>) {
         let host = &connection.links[0].to;
         let port = host.ports.lock().bound.get(&connection.addresses[1].port).cloned();
@@ -179,7 +180,7 @@ impl Fabric {
         }
     }
 
-    /// Sends the handshake of a new connection to `address`, whose host is a machine's name.
+    /// Sends the SYN of a new connection to `address`, whose host is a machine name.
     pub(super) fn connect(
         self: &Arc<Self>,
         process: Arc<Process>,
@@ -231,8 +232,7 @@ impl Fabric {
         links.map(|link| LinkControl { fabric: self.clone(), link: link.clone() }).collect()
     }
 
-    /// Returns the live connections in the order in which they were opened. It collects them, because the caller may
-    /// drop one.
+    /// Returns the live connections, oldest first. They are collected into a vector because the caller may drop some.
     fn living(&self) -> Vec<Arc<Connection>> {
         self.state.lock().connections.values().filter_map(Weak::upgrade).collect()
     }
@@ -268,7 +268,7 @@ impl Fabric {
         }
     }
 
-    /// Handles a process's death while its kernel runs: frees its ports and closes its connections.
+    /// Cleans up after a dead process, as its kernel would: frees its ports and closes its sockets.
     pub(crate) fn close_all(&self, process: &Arc<Process>) {
         let bound = std::mem::take(&mut process.host.ports.lock().bound);
         for (connection, side) in self.owned_by(process) {
@@ -277,7 +277,7 @@ impl Fabric {
         drop(bound);
     }
 
-    /// Handles a power loss: the host sends nothing, not even to its peers.
+    /// Handles a power loss. The host goes silent without notifying its peers.
     pub(crate) fn power_off(&self, host: &Arc<Host>) {
         host.powered.store(false, Ordering::Relaxed);
         let bound = std::mem::take(&mut host.ports.lock().bound);
@@ -291,7 +291,7 @@ impl Fabric {
         drop(bound);
     }
 
-    /// Handles a start after a power loss. The new kernel answers stalled packets with resets.
+    /// Handles a boot after a power loss. The new kernel responds to retransmitted packets with RSTs.
     pub(crate) fn power_on(&self, host: &Arc<Host>) {
         if host.powered.swap(true, Ordering::Relaxed) {
             return;
@@ -306,7 +306,7 @@ impl Fabric {
         }
     }
 
-    /// Drops listeners and unfinished work at the end of the world, because they keep the fabric in memory.
+    /// Drops listeners and pending work when the world ends, to break their reference cycles with the fabric.
     pub(crate) fn let_go(&self) {
         self.kernel.state.lock().0.clear();
         let hosts: Vec<Arc<Host>> = self.state.lock().hosts.values().cloned().collect();

@@ -1,4 +1,4 @@
-//! One direction between two machines, and its faults.
+//! A one-way link between two machines, and its faults.
 
 use retrial_env::Lock;
 use std::sync::Arc;
@@ -15,24 +15,24 @@ use crate::trace::Event;
 /// How a link delays, loses and splits packets.
 #[derive(Clone, Debug)]
 pub struct LinkOptions {
-    /// The delay between the machines, drawn for each packet. Packets of one connection stay in order.
+    /// The one-way delay, sampled per packet. Packets of one connection are never reordered.
     pub latency: Latency,
     /// Bytes per second, shared by all connections over the link; `None` for no limit.
     pub bandwidth: Option<NonZeroU64>,
-    /// Chance that a packet is lost. TCP retransmits it, so a loss is a delay.
+    /// Probability that a packet is lost. TCP retransmits it, so the loss appears as a delay.
     pub loss: Chance,
     /// The delay of a lost packet. 200 ms is Linux's shortest retransmission timeout.
     pub loss_delay: Duration,
-    /// Chance that a write arrives in two pieces, to test short reads.
+    /// Probability that a write arrives as two segments, which exercises short reads.
     pub split: Chance,
-    /// The longest pause between retransmissions. Packets for a severed link or a machine without power are
-    /// retransmitted after 200 ms. Each pause is twice the previous one, up to this limit (Linux: 2 minutes). Bytes may
-    /// wait this long after a heal, so the default is short: a trial then recovers within seconds.
+    /// The maximum retransmission timeout. A packet that hits a network partition or a powered-off machine is
+    /// retransmitted after 200 ms, with exponential backoff up to this limit. Data may stall for this long after a
+    /// heal, so the default is much shorter than Linux's 2 minutes, and a trial recovers within seconds.
     pub longest_retry: Duration,
 }
 
 impl Default for LinkOptions {
-    /// The options of a quiet data centre.
+    /// A lightly loaded data-centre network.
     fn default() -> Self {
         LinkOptions {
             latency: Latency::Uniform {
@@ -78,7 +78,7 @@ pub(super) struct Link {
 struct Traffic {
     options: LinkOptions,
     rng: ChaCha8Rng,
-    /// `None` from its moment on.
+    /// Set to `None` once the fork has been applied.
     fork: Option<Fork>,
     busy_until: u64,
 }
@@ -95,14 +95,14 @@ impl Link {
         Link { from, to, severed: AtomicBool::new(false), held: AtomicBool::new(false), traffic }
     }
 
-    /// True if no packet arrives at present.
+    /// True if the link currently drops or holds all packets.
     pub(crate) fn is_blocked(&self) -> bool {
         self.severed.load(Ordering::Relaxed)
             || self.held.load(Ordering::Relaxed)
             || !self.to.has_power()
     }
 
-    /// Draws the arrival of a packet of `bytes` bytes that is sent at `now`.
+    /// Samples the arrival time of a packet of `bytes` bytes that is sent at `now`.
     pub(crate) fn pass(&self, now: u64, bytes: u64) -> Passage {
         let traffic = &mut *self.traffic.lock();
         if let Some(fork) = traffic.fork.take_if(|fork| now >= nanos(fork.at)) {
@@ -142,7 +142,7 @@ impl Link {
         let mut retry = since + pause;
         while retry <= now {
             pause = (pause * 2).min(longest);
-            // Skips many pauses of the same length at once.
+            // Once the backoff has reached its cap, skip all missed intervals in one step.
             let missed = if pause == longest { (now - retry) / pause } else { 0 };
             retry += pause * (missed + 1);
         }
@@ -150,7 +150,7 @@ impl Link {
     }
 }
 
-/// The handle of a nemesis to one direction between two machines. Cheap to clone.
+/// A handle for injecting faults into a one-way link. Cheap to clone.
 #[derive(Clone)]
 pub struct LinkControl {
     pub(super) fabric: Arc<Fabric>,
@@ -164,12 +164,12 @@ impl LinkControl {
         self.note(1);
     }
 
-    /// Returns the options as they are now, with all changes.
+    /// Returns the current options.
     pub fn options(&self) -> LinkOptions {
         self.link.traffic.lock().options.clone()
     }
 
-    /// Sets the time that later packets take.
+    /// Sets the latency of future packets.
     pub fn set_latency(&self, latency: Latency) {
         self.link.traffic.lock().options.latency = latency;
         self.note(2);
@@ -184,19 +184,21 @@ impl LinkControl {
         self.note(3);
     }
 
-    /// Sets the chance that a packet is lost. TCP sends it again, so it arrives later.
+    /// Sets the probability that a packet is lost. TCP retransmits it, so it arrives late.
     pub fn set_loss(&self, loss: Chance) {
         self.link.traffic.lock().options.loss = loss;
         self.note(4);
     }
 
-    /// Stops all packets until [`LinkControl::heal`], even those in flight: bytes wait at the sender, connects hang.
+    /// Starts a one-way network partition, which lasts until [`LinkControl::heal`]. All packets are dropped, including
+    /// those in flight: data stays queued at the sender, and connects hang.
     pub fn sever(&self) {
         self.link.severed.store(true, Ordering::Relaxed);
         self.note(5);
     }
 
-    /// Opens the link. Waiting packets arrive when TCP retransmits them, see [`LinkOptions::longest_retry`].
+    /// Ends the network partition. Queued data arrives with TCP's next retransmission; see
+    /// [`LinkOptions::longest_retry`].
     pub fn heal(&self) {
         if self.link.severed.swap(false, Ordering::Relaxed) {
             self.note(6);
@@ -210,7 +212,7 @@ impl LinkControl {
         self.note(7);
     }
 
-    /// Delivers all held packets that should have arrived by now, at once and in order.
+    /// Immediately delivers, in order, all held packets that are overdue.
     pub fn release(&self) {
         if self.link.held.swap(false, Ordering::Relaxed) {
             self.note(8);
@@ -218,15 +220,15 @@ impl LinkControl {
         }
     }
 
-    /// Resets every connection over this link at the link's end, as a forged reset does. The sender reads a reset after
-    /// it sends again.
+    /// Injects a forged RST into every connection at the receiving end of this link. The sender only sees the reset
+    /// after it next sends.
     pub fn reset(&self) {
         self.note(9);
         self.fabric.reset_over(&self.link);
     }
 
-    /// Loses all packets of the connections that are open over this link, in both directions, as a NAT or a load
-    /// balancer does that has forgotten them. Later connections work.
+    /// Blackholes the connections that are currently open over this link, in both directions, like a NAT or load
+    /// balancer that has dropped their state. New connections work.
     pub fn forget_connections(&self) {
         self.note(10);
         self.fabric.forget_over(&self.link);

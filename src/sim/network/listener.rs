@@ -9,7 +9,7 @@ use retrial_env::{Address, BoxFuture, Listener, Lock, Network, Stream};
 use super::{fabric::Fabric, stream::SimStream};
 use crate::machine::Process;
 
-/// The number of connections that may wait for an accept; more are refused. Linux's `somaxconn` was 128 for decades.
+/// The listen backlog; further connections are refused. Linux's `somaxconn` was 128 for decades.
 const BACKLOG: usize = 128;
 
 /// A bound port.
@@ -71,7 +71,7 @@ impl Drop for SimListener {
     fn drop(&mut self) {
         if self.port.process.is_alive() {
             self.port.process.host.unbind(self.address.port);
-            // Waiting connections are closed outside of the lock, because closing uses the network.
+            // Close the queued connections outside the lock, because closing sends packets.
             let waiting = std::mem::take(&mut self.port.backlog.lock().waiting);
             drop(waiting);
         }

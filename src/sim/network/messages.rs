@@ -1,12 +1,13 @@
-//! The list of all writes to the network, for pictures of a trial. A world keeps it if its options ask for it.
+//! An optional log of all network writes, used to draw message diagrams of a trial.
 
 use retrial_env::Lock;
 use std::sync::Arc;
 
-/// The number of bytes that are kept of each write. A Kafka request has its size, kind, version and number there.
+/// How many leading bytes of each write are kept: enough for a Kafka request's size, API key, version and correlation
+/// id.
 pub(crate) const HEAD_LEN: usize = 12;
 
-/// The number of writes that are kept. A trial of ten minutes makes fewer.
+/// The maximum number of writes that are kept. A ten-minute trial makes fewer.
 const LIMIT: usize = 500_000;
 
 /// One write to a connection: a request, a response, or a part of one.
@@ -18,12 +19,12 @@ pub struct Message {
     pub to: Arc<str>,
     /// True if the sender opened the connection.
     pub from_client: bool,
-    /// Virtual time in nanoseconds.
+    /// When it was sent, in virtual nanoseconds.
     pub sent: u64,
-    /// `None` if it never arrived.
+    /// When it arrived, in virtual nanoseconds; `None` if it never did.
     pub arrived: Option<u64>,
     pub bytes: u32,
-    /// The first bytes, filled up with zeros.
+    /// The leading bytes, padded with zeros.
     pub head: [u8; HEAD_LEN],
 }
 
@@ -43,7 +44,7 @@ impl Messages {
         Messages(are_kept.then(Lock::default))
     }
 
-    /// Adds a message, and returns its index. Makes none if messages are not kept.
+    /// Records a message and returns its index. Does not call `message` if recording is off or the log is full.
     pub(crate) fn add(&self, message: impl FnOnce() -> Message) -> Option<u32> {
         let mut list = self.0.as_ref()?.lock();
         if list.len() == LIMIT {
@@ -54,7 +55,7 @@ impl Messages {
     }
 
     pub(crate) fn arrived(&self, index: u32, at: u64) {
-        // One that was on its way when the list was taken is not in it any more.
+        // A message that was still in flight when the log was taken is no longer in it.
         let mut list = self.0.as_ref().map(Lock::lock);
         if let Some(message) = list.as_mut().and_then(|list| list.get_mut(index as usize)) {
             message.arrived = Some(at);

@@ -1,19 +1,19 @@
-//! The simulated network: directed links between machines, and TCP's behaviour over them.
+//! The simulated network: one-way links between machines, and TCP connections over them.
 //!
-//! - [`link`]: one direction from one machine to another: delays, bandwidth, loss, severed, held.
-//! - `connection`: the two byte queues of a connection and the packets between them.
-//! - `stream`: a process's end of a connection, as `AsyncRead + AsyncWrite`.
-//! - `listener`: ports, backlogs, and `env::Network` for one process.
-//! - `messages`: the list of all writes, for pictures.
-//! - `fabric`: all hosts, links and connections of a world, with the effects of kills and power losses.
+//! - [`link`]: latency, bandwidth, packet loss, network partitions and held packets.
+//! - `connection`: a connection's two byte queues and its segments in flight.
+//! - `stream`: a process's socket, as `AsyncRead + AsyncWrite`.
+//! - `listener`: ports, backlogs, and one process's `env::Network`.
+//! - `messages`: the optional log of all writes.
+//! - `fabric`: all hosts, links and connections of a world, and the effects of kills and power losses.
 //!
-//! Each write is one packet (or two, see [`LinkOptions::split`]). It arrives after the packets sent before it, and
-//! costs one timer. The state of the link at its arrival decides whether it gets through. Blocked packets wait at the
-//! sender and are retransmitted as in TCP.
+//! Each write is one packet (or two; see [`LinkOptions::split`]) and costs one timer. Packets arrive in order. The
+//! state of the link at arrival time decides whether a packet gets through; a blocked packet stays queued at the sender
+//! and is retransmitted, as in TCP.
 //!
-//! Left out are parts of TCP that processes do not notice or that take longer than a trial:
-//! - acknowledgements as packets (a link severed in one direction only stops that direction's bytes);
-//! - keep-alive, and giving up after 15 minutes.
+//! Parts of TCP that processes cannot observe, or that take longer than a trial, are not modelled:
+//! - ACK packets, so a one-way network partition only stops the data of that direction;
+//! - keep-alive, and the retransmission timeout of about 15 minutes (`tcp_retries2`).
 
 mod connection;
 mod fabric;

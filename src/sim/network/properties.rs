@@ -1,5 +1,5 @@
-//! Guarantees of a connection under any faults: bytes arrive in order and unchanged, or not at all. After all faults
-//! have ended, the bytes arrive or the connection is reported broken.
+//! Property tests: under any faults, bytes arrive in order and unchanged, or not at all. Once the faults stop, the
+//! bytes arrive or the connection reports an error.
 
 use std::sync::{Arc, LazyLock};
 use std::{io, time::Duration};
@@ -53,7 +53,7 @@ fn fault() -> impl Strategy<Value = Fault> {
     ]
 }
 
-/// The ends of connections: the number of checked bytes, and whether the stream had a clean end of file.
+/// How each connection ended: the number of bytes verified, and whether it reached a clean end of file.
 type Endings = Arc<Lock<Vec<(usize, bool)>>>;
 
 /// More than the buffers of a connection hold.
@@ -188,7 +188,7 @@ fn judge(seed: u64, storm: &[(u64, Fault)]) -> Result<(), TestCaseError> {
         let killed = storm.iter().any(|(_, fault)| matches!(fault, Fault::Kill(1)));
         prop_assert!(!clean || *bytes == LENGTH || killed, "{:?}", endings);
     }
-    // A server that lost power only answers clients that send, so its client may wait without end.
+    // A server that lost power only resets clients that send to it, so a client that only reads may wait forever.
     let half_open =
         storm.iter().any(|(_, fault)| matches!(fault, Fault::PowerLoss(1) | Fault::Reset(_)));
     prop_assert!(half_open || endings.last().is_some_and(|last| *last == (LENGTH, true)));
@@ -211,7 +211,7 @@ proptest! {
     }
 }
 
-/// Formerly bytes arrived after a reset, and the truncated stream seemed to end well.
+/// Regression test: data used to be delivered after a reset, so that a truncated stream appeared to end cleanly.
 #[test]
 fn a_stream_that_a_reset_cut_short_has_no_clean_end() {
     judge(24_972, &[(1004, Fault::Hold(1)), (200, Fault::Reset(1))]).unwrap();

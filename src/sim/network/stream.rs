@@ -9,8 +9,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use super::connection::Connection;
 use crate::machine::Process;
 
-/// A connection's end. Dropping it closes the connection if its process is alive. The kernel has already closed the
-/// connections of a killed process; after a power loss they stay open.
+/// A socket. Dropping it closes the connection if its process is alive. The kernel has already closed the sockets of a
+/// killed process; after a power loss, connections stay half-open.
 pub(super) struct SimStream {
     connection: Arc<Connection>,
     side: usize,

@@ -55,7 +55,7 @@ async fn read_error(stream: &mut Stream) -> ErrorKind {
     stream.read(&mut [0; 16]).await.unwrap_err().kind()
 }
 
-/// Writes until a write would wait, and returns the number of bytes.
+/// Writes until a write would block, and returns the number of bytes written.
 async fn fill(stream: &mut Stream) -> usize {
     let mut written = 0;
     loop {
@@ -311,7 +311,7 @@ fn power_loss_leaves_peers_half_open_until_the_restarted_machine_answers() {
         let mut connecting = Box::pin(connect(&a, "b"));
         assert!(within(&world, 60_000 * MS, &mut connecting).await.is_none());
         boot(&world, "b").await;
-        // The new kernel does not know the connection, and answers TCP's retransmission with a reset.
+        // The new kernel has no state for the connection, and responds to the retransmission with an RST.
         assert_eq!(read_error(&mut one).await, ErrorKind::ConnectionReset);
         assert!(one.write_all(b"more").await.is_err());
         assert_eq!(connecting.await.err().unwrap().kind(), ErrorKind::ConnectionRefused);
@@ -364,7 +364,7 @@ fn a_reset_reaches_the_end_of_the_link_and_the_sender_when_it_sends() {
     });
 }
 
-/// Formerly bytes after the reset replaced the unread ones, and an end of file replaced the reset.
+/// Regression test: data that arrived after a reset used to replace the unread data, and a FIN used to mask the reset.
 #[test]
 fn bytes_before_a_reset_are_read_and_later_ones_are_not() {
     with_seeds(|world, a, b| async move {
@@ -450,7 +450,7 @@ fn a_forgotten_connection_is_silent_for_good_and_a_new_one_works() {
 fn a_connect_given_up_leaves_no_connection_behind() {
     with_seeds(|world, a, b| async move {
         let mut listener = listen(&b).await;
-        // The connect is dropped while packets are under way, so the accepting side reads a reset.
+        // The connect is dropped while packets are in flight, so the accepting side reads a reset.
         assert!(within(&world, MS / 100, connect(&a, "b")).await.is_none());
         let (mut stream, _) = listener.accept().await.unwrap();
         assert_eq!(read_error(&mut stream).await, ErrorKind::ConnectionReset);

@@ -1,4 +1,4 @@
-//! The code that the fuzz targets share with the properties of `cargo test`: the same files, compiled again.
+//! The code that the fuzz targets share with the property tests of `cargo test`, compiled from the same files.
 
 #[path = "../../hostile/bodies.rs"]
 pub mod bodies;

@@ -1,4 +1,4 @@
-//! A damaged data directory, which a broker opens in the simulated world.
+//! A corrupted data directory, which a broker opens in the simulated world.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

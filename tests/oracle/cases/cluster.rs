@@ -48,7 +48,7 @@ pub fn api_versions(session: &mut Session<'_>) {
     ] {
         session.raw(&format!("ApiVersions 5 for {what}"), &[&head, rest].concat());
     }
-    // The version after the newest one is answered in version 0, so that a newer client can ask again.
+    // An unsupported version gets a version 0 response, so that a newer client can retry.
     session.raw("ApiVersions 99", &[0, 18, 0, 99, 0, 0, 0, 1, 0, 1, b'a', 0]);
     session.raw("Metadata 99", &[0, 3, 0, 99, 0, 0, 0, 1, 0, 1, b'a', 0]);
     session.raw("an unknown API", &[3, 0, 0, 0, 0, 0, 0, 1, 0, 1, b'a']);
@@ -108,7 +108,7 @@ pub fn describe_quorum(session: &mut Session<'_>) {
     session.ask_all(&DescribeQuorumRequest::default());
 }
 
-/// Frames that are no requests. After each one the connection is closed, or still in use.
+/// Malformed frames. Each either closes the connection or leaves it usable.
 pub fn malformed(session: &mut Session<'_>) {
     let head = |key: i16, version: i16| {
         [&key.to_be_bytes()[..], &version.to_be_bytes(), &[0, 0, 0, 7]].concat()
@@ -136,7 +136,7 @@ pub fn malformed(session: &mut Session<'_>) {
     send("an API below 0", head(-1, 0), &[0, 1, b'a']);
 }
 
-/// A broker refuses the requests of controllers on its port for clients.
+/// A broker rejects controller APIs on its client listener.
 pub fn requests_of_nodes(session: &mut Session<'_>) {
     let nodes = [
         ApiKey::Vote,

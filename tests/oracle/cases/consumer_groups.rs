@@ -33,14 +33,14 @@ pub fn beat(group_id: &'static str, member_id: &'static str, member_epoch: i32) 
     message!(Heartbeat { group_id, member_id, member_epoch, rebalance_timeout_ms: -1 })
 }
 
-/// A heartbeat with the partitions that the member has.
+/// Adds the member's owned partitions to a heartbeat.
 pub fn having(mut beat: Heartbeat, topic: Uuid, partitions: &[i32]) -> Heartbeat {
     let owned = TopicPartitions::default().with_topic_id(topic);
     beat.topic_partitions = Some(vec![owned.with_partitions(partitions.to_vec())]);
     beat
 }
 
-/// Lets a group get each target assignment at once, which the transcript does not show.
+/// Removes the group's minimum interval between assignments. Not shown in the transcript.
 pub fn without_pauses(session: &mut Session<'_>, group: &'static str) {
     let alter = set(32, group, ("consumer.assignment.interval.ms", "0"));
     session.until(1, &alter, |answer| answer.responses[0].error_code == 0);

@@ -56,7 +56,7 @@ pub fn heartbeat(
     message!(HeartbeatRequest { group_id, generation_id, member_id: member.clone() })
 }
 
-/// Joins as the only member, and does not bring the assignment. The transcript does not show this.
+/// Joins as the only member, without sending SyncGroup. Not shown in the transcript.
 pub fn half_joined(session: &mut Session<'_>, group: &'static str) -> StrBytes {
     let member = session.quietly(9, &join(group, &StrBytes::default())).member_id;
     session.until(9, &join(group, &member), |answer| answer.error_code == 0);

@@ -1,4 +1,4 @@
-//! Users who log in, and one without rights.
+//! SASL authentication, and a user without ACLs.
 
 use bytes::Bytes;
 use kafka_protocol::messages::{
@@ -197,7 +197,7 @@ fn cluster(session: &mut Session<'_>) {
     session
         .ask(3, &message!(CreateAclsRequest { creations: [acl(2, "secret", 3, "User:alice", 2)] }));
     session.ask(3, &delete);
-    // Apache Kafka never answers if `users` is null.
+    // Apache Kafka never responds if `users` is null.
     session.ask(0, &message!(DescribeUserScramCredentialsRequest { users: vec![] }));
     let deletion = message!(ScramCredentialDeletion { name: "alice", mechanism: 1 });
     session.ask(0, &message!(AlterUserScramCredentialsRequest { deletions: [deletion] }));

@@ -1,4 +1,4 @@
-//! The cases: functions that send requests and judge nothing.
+//! The cases: functions that send requests and assert nothing. Only their transcripts are compared.
 
 mod cluster;
 mod configs;

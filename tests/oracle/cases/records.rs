@@ -81,7 +81,7 @@ pub fn produce(session: &mut Session<'_>) {
         session.ask(9, &produce_to(topic, Uuid::nil(), 0, plain(&["a"])));
     }
     session.about("no batch, an empty one, and two");
-    // Apache Kafka never answers a request whose records are null.
+    // Apache Kafka never responds to a request whose records are null.
     session.ask(9, &produce_to("produced", id, 0, Bytes::new()));
     let two = [plain(&["a"]), plain(&["b"])].concat();
     session.ask(9, &produce_to("produced", id, 0, two.into()));
@@ -106,7 +106,7 @@ pub fn produce(session: &mut Session<'_>) {
     for (what, request) in [("late", late), ("early", produce_to("produced", id, 0, future))] {
         let answer = session.quietly(9, &request);
         let answer = &answer.responses[0].partition_responses[0];
-        // The texts have the present time.
+        // The error messages contain the current time.
         let records: Vec<_> =
             answer.record_errors.iter().map(|record| record.batch_index).collect();
         session.note(&format!("{what}: {} for {records:?}", answer.error_code));
@@ -114,7 +114,8 @@ pub fn produce(session: &mut Session<'_>) {
     session.disk("produced-0");
 }
 
-/// Batches with a right checksum and a wrong content: a broker that takes one blocks every consumer behind it.
+/// Batches with a valid checksum but invalid contents. A broker that accepted one would block every consumer at that
+/// offset.
 pub fn broken_batches(session: &mut Session<'_>) {
     let id = session.topic("broken", 1, &[]);
     let sound = plain(&["a", "b", "c"]).slice(61..);
@@ -216,7 +217,7 @@ pub fn fetch(session: &mut Session<'_>) {
     session.ask(12, &fetch_from("fetched", id, at(0)).with_isolation_level(1));
 }
 
-/// A client says that it is a replica.
+/// A client pretends to be a replica.
 pub fn fetch_as_a_follower(session: &mut Session<'_>) {
     let id = session.topic("followed", 1, &[]);
     session.ask(12, &fetch_from("followed", id, at(0)).with_replica_id(7.into()));

@@ -1,4 +1,4 @@
-//! Users: their rights, passwords and quotas.
+//! ACLs, SCRAM credentials and quotas.
 
 use bytes::Bytes;
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
@@ -17,7 +17,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use crate::oracle::{message::message, session::Session};
 
-/// Returns the right of a principal, from any host.
+/// Returns an ACL for a principal on any host.
 pub fn acl(
     resource_type: i8,
     resource_name: &'static str,
@@ -173,7 +173,7 @@ pub fn quotas(session: &mut Session<'_>) {
     }
 }
 
-/// A listener without users knows no logins.
+/// A listener without SASL does not support authentication.
 pub fn sasl(session: &mut Session<'_>) {
     session.ask_all(&message!(SaslHandshakeRequest { mechanism: "PLAIN" }));
     session.ask_all(&SaslAuthenticateRequest::default());

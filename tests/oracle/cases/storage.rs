@@ -40,7 +40,7 @@ pub fn compaction(session: &mut Session<'_>) {
         let value = number.to_string().repeat(500_000);
         session.quietly(9, &produce_to("compacted", id, 0, plain(&[&value])));
     }
-    // From now on, so that the cleaner sees all segments at once.
+    // Enable compaction only now, so that the cleaner sees all segments at once.
     let compact = set(2, "compacted", ("cleanup.policy", "compact"));
     session.until(1, &compact, |answer| answer.responses[0].error_code == 0);
     let partition = message!(FetchPartition { partition_max_bytes: 1 << 20 });

@@ -76,7 +76,7 @@ pub fn create_topics(session: &mut Session<'_>) {
     session.ask(4, &request(vec![assigned(&[(0, &[1]), (1, &[1])])]));
 }
 
-/// From version 5 on the answer has all settings.
+/// From version 5, the response includes all settings.
 pub fn topic_settings(session: &mut Session<'_>) {
     for version in 5..=7 {
         let mut topic = message!(CreatableTopic { num_partitions: -1, replication_factor: -1 });
@@ -122,7 +122,7 @@ pub fn delete_topics(session: &mut Session<'_>) {
     session.ask(6, &delete(vec![by_id(id), message!(DeleteTopicState { name: "deleted-2" })]));
 }
 
-/// Requests that still mean the deleted topic of that name.
+/// Requests that still use the id of a deleted topic after it has been recreated.
 pub fn created_again(session: &mut Session<'_>) {
     let old = session.topic("again", 1, &[]);
     session.quietly(9, &produce_to("again", old, 0, plain(&["a"])));

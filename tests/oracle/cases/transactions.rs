@@ -39,7 +39,7 @@ fn init(name: &'static str, producer_id: i64, producer_epoch: i16) -> InitProduc
 
 impl Producer {
     fn init(session: &mut Session<'_>, name: &'static str) -> Self {
-        // While its last transaction ends, the coordinator answers CONCURRENT_TRANSACTIONS.
+        // While its last transaction ends, the coordinator returns CONCURRENT_TRANSACTIONS.
         let told = session.until(4, &init(name, -1, -1), |answer| answer.error_code == 0);
         Producer { name, id: told.producer_id.0, epoch: told.producer_epoch }
     }

@@ -1,7 +1,8 @@
-//! Changes to a running cluster: more partitions, topic settings, reassignments, elections.
+//! Admin operations on a running cluster: adding partitions, changing topic settings, reassignments and leader
+//! elections.
 //!
-//! Each call goes to the controller and returns a result for each topic or partition. Retriable errors of the whole
-//! call are retried until `default.api.timeout.ms`.
+//! Each call goes to the controller and returns a result per topic or partition. A retriable top-level error is retried
+//! until `default.api.timeout.ms` expires.
 
 use kafka_protocol::messages::{
     alter_configs_request as replacing,
@@ -19,12 +20,12 @@ use crate::{
     network::wire_name,
 };
 
-/// Which replica an election may choose.
+/// The kind of leader election (KIP-460).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ElectionType {
     /// The first replica of the assignment, if it is in sync.
     Preferred,
-    /// The first live replica, if no replica in sync is alive.
+    /// The first live replica, if no in-sync replica is alive.
     Unclean,
 }
 
@@ -38,7 +39,7 @@ impl ElectionType {
     }
 }
 
-/// The outcome of a request, for each of its partitions.
+/// The result of a request, per partition.
 pub type PartitionResults = SortedMap<TopicPartition, Result<()>>;
 
 /// `ConfigResource.Type.TOPIC` and `AlterConfigOp.OpType.SET`.
@@ -46,7 +47,7 @@ const TOPIC: i8 = 2;
 const SET: i8 = 0;
 
 impl Admin {
-    /// Raises the number of partitions of topics to these totals.
+    /// Increases the partition counts of topics to these totals (CreatePartitions).
     ///
     /// # Errors
     /// As [`Admin::create_topics`].
@@ -69,7 +70,7 @@ impl Admin {
         .await
     }
 
-    /// Sets these settings of a topic; its other settings do not change.
+    /// Updates these settings of a topic and leaves the others unchanged (IncrementalAlterConfigs).
     ///
     /// # Errors
     /// As [`Admin::create_topics`].
@@ -95,7 +96,7 @@ impl Admin {
         .await
     }
 
-    /// Sets these settings of a topic; all others go back to their defaults.
+    /// Replaces a topic's settings; those not listed revert to their defaults (AlterConfigs).
     ///
     /// # Errors
     /// As [`Admin::create_topics`].
@@ -151,8 +152,8 @@ impl Admin {
         .await
     }
 
-    /// Elects leaders for these partitions, or for all. `Broker(ElectionNotNeeded)` is the result if the leader is
-    /// already the right one.
+    /// Elects leaders for these partitions, or for all. A partition that already has the right leader gets
+    /// `Broker(ElectionNotNeeded)`.
     ///
     /// # Errors
     /// As [`Admin::create_topics`].
@@ -182,8 +183,8 @@ impl Admin {
     }
 }
 
-/// Returns the result of each partition. A partition's retriable error is a result too, as in Kafka's client: the
-/// client does not wait until the preferred replica is available.
+/// Returns the result per partition. As in Kafka's client, a retriable partition error is returned rather than retried,
+/// so the call does not wait for the preferred replica to become available.
 fn partition_results<'a>(
     codes: impl Iterator<Item = (&'a str, i32, i16)>,
 ) -> Result<PartitionResults> {

@@ -1,7 +1,7 @@
 //! The admin client: creates and deletes topics, describes the cluster, lists offsets.
 //!
 //! Each call sends one request and retries it until `default.api.timeout.ms`. Like the other clients it has one
-//! background task, which only moves bytes.
+//! background task, which only does network I/O.
 
 use std::task::Context;
 
@@ -23,7 +23,7 @@ use super::super::{
 };
 use crate::{error::check_code, prelude::*};
 
-/// The first version of FindCoordinator that takes several keys. All brokers since 3.0 have it.
+/// The first version of FindCoordinator with batched keys (KIP-699). All brokers since 3.0 support it.
 const SEVERAL_KEYS: i16 = 4;
 
 /// The settings of an admin client; [`Default`] has Kafka's values.
@@ -60,9 +60,10 @@ pub struct NewTopic {
     pub partitions: i32,
     /// -1 for the broker's `default.replication.factor`.
     pub replication_factor: i16,
-    /// The replicas of each partition, the preferred leader first. If there are any, the two numbers are -1.
+    /// An explicit replica assignment per partition, preferred leader first. If it is not empty, `partitions` and
+    /// `replication_factor` must be -1.
     pub replicas: Vec<Vec<BrokerId>>,
-    /// Topic settings by Kafka's names.
+    /// Topic settings, under their Kafka names.
     pub settings: SortedMap<String, String>,
 }
 
@@ -73,7 +74,7 @@ pub struct BrokerDescription {
     pub address: Address,
 }
 
-/// A partition's leadership, as a broker's metadata has it.
+/// A partition's leader, according to one broker's metadata.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PartitionDescription {
     pub partition: TopicPartition,
@@ -85,7 +86,7 @@ pub struct PartitionDescription {
 /// The kind of offset to list.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum OffsetSpec {
-    /// The log's start.
+    /// The log start offset.
     Earliest,
     /// The offset after the last record that consumers can read.
     Latest,
@@ -94,7 +95,7 @@ pub enum OffsetSpec {
 /// The destination of a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Target {
-    /// Any broker while the controller is unknown.
+    /// The controller, or any broker while the controller is unknown.
     Controller,
     Broker(BrokerId),
 }
@@ -122,7 +123,7 @@ struct Calls {
 }
 
 impl Admin {
-    /// Starts the background task. `env.rng` must be a child of the node's that no other client uses.
+    /// Creates a client and starts its background task. `env.rng` must be a namespace that no other client uses.
     pub fn new(env: &Env, bootstrap: &[Address], config: AdminConfig) -> Self {
         let retry = Backoff::of_retries(&config.common);
         let cluster = ClusterConfig {
@@ -151,7 +152,7 @@ impl Admin {
     /// created the topic and its response was lost.
     ///
     /// # Errors
-    /// `Timeout`, or an error that concerns the request as a whole.
+    /// `Timeout`, or a non-retriable top-level error.
     pub async fn create_topics(&self, topics: &[NewTopic]) -> Result<TopicResults> {
         let request = CreateTopicsRequest::default()
             .with_timeout_ms(self.timeout_ms())
@@ -169,7 +170,7 @@ impl Admin {
     pub async fn delete_topics(&self, topics: &[TopicName]) -> Result<TopicResults> {
         let names = topics.iter().map(wire_name);
         let states = names.clone().map(|name| DeleteTopicState::default().with_name(Some(name)));
-        // Each version of the request has one of the two lists.
+        // Older versions send `topic_names` and newer ones `topics`, so fill in both.
         let request = DeleteTopicsRequest::default()
             .with_timeout_ms(self.timeout_ms())
             .with_topic_names(names.collect())
@@ -183,7 +184,10 @@ impl Admin {
         .await
     }
 
-    /// Returns the brokers, from metadata that is newer than the call.
+    /// Refreshes the metadata and returns the brokers.
+    ///
+    /// # Errors
+    /// `Timeout` after `default.api.timeout.ms`.
     pub async fn describe_cluster(&self) -> Result<Vec<BrokerDescription>> {
         self.refresh().await?;
         let state = self.shared.state.lock();
@@ -193,7 +197,10 @@ impl Admin {
             .collect())
     }
 
-    /// Returns the partitions of all topics, sorted, from metadata that is newer than the call.
+    /// Refreshes the metadata and returns the partitions of all topics, sorted.
+    ///
+    /// # Errors
+    /// `Timeout` after `default.api.timeout.ms`.
     pub async fn describe_topics(&self) -> Result<Vec<PartitionDescription>> {
         self.refresh().await?;
         let state = self.shared.state.lock();
@@ -210,7 +217,10 @@ impl Admin {
         Ok(described)
     }
 
-    /// Returns the offsets of these partitions, each from its leader.
+    /// Queries each partition's leader for an offset.
+    ///
+    /// # Errors
+    /// `Timeout` after `default.api.timeout.ms`, or the first non-retriable error of any partition.
     pub async fn list_offsets(
         &self,
         partitions: &[TopicPartition],
@@ -249,7 +259,7 @@ impl Admin {
         Ok(found)
     }
 
-    /// Sends any request to one broker, once, and returns its response as it is.
+    /// Sends an arbitrary request to one broker without retries, and returns the raw response.
     ///
     /// # Errors
     /// `Timeout`, `Disconnect`, or `Broker(UnsupportedVersion)`.
@@ -261,7 +271,7 @@ impl Admin {
         self.attempt(Target::Broker(broker), request, self.deadline()).await
     }
 
-    /// Sends the request to the coordinator of a group. Looks for the coordinator again before each retry.
+    /// Sends the request to a group's coordinator, which is looked up again before each retry.
     pub(super) async fn call_coordinator<R: Request + Clone>(
         &self,
         group: &GroupId,
@@ -287,7 +297,7 @@ impl Admin {
         }
     }
 
-    /// Returns the partition's leader, and waits until it has one.
+    /// Waits until the partition has a leader, and returns it.
     pub(super) async fn leader(&self, partition: &TopicPartition) -> Result<BrokerId> {
         let deadline = self.deadline();
         let mut attempts = 0;
@@ -301,7 +311,7 @@ impl Admin {
         }
     }
 
-    /// Returns the timeout that requests give the controller.
+    /// Returns the value for the `timeout_ms` field of controller requests.
     pub(super) fn timeout_ms(&self) -> i32 {
         i32::try_from(self.config.common.request_timeout.as_millis()).unwrap_or(i32::MAX)
     }
@@ -327,7 +337,7 @@ impl Admin {
         .await
     }
 
-    /// Sends the request until `accept` returns a result or an error that is not retriable.
+    /// Retries the request until `accept` returns a result or a non-retriable error.
     pub(super) async fn call<R: Request + Clone, T>(
         &self,
         target: Target,
@@ -399,7 +409,7 @@ impl Admin {
         Ok(())
     }
 
-    /// Calls `look` after each event until it is ready, or until `deadline`.
+    /// Re-evaluates `look` after each network event until it is ready or `deadline` passes.
     async fn until<T>(
         &self,
         deadline: Instant,
@@ -494,7 +504,7 @@ fn creatable(topic: &NewTopic) -> CreatableTopic {
         .with_configs(settings.collect())
 }
 
-/// The outcome of a request, for each of its topics.
+/// The result of a request, per topic.
 pub type TopicResults = SortedMap<TopicName, Result<()>>;
 
 /// Returns the result of each topic; a retriable error fails the whole call, which is then retried.

@@ -1,4 +1,4 @@
-//! Deletion of records and of groups, each by the broker that has them.
+//! DeleteRecords, which goes to the partition's leader, and DeleteGroups, which goes to the group's coordinator.
 
 use kafka_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
@@ -12,12 +12,12 @@ use crate::{
 };
 
 impl Admin {
-    /// Deletes the records of a partition before this offset; `None` deletes all that consumers can read. Returns the
-    /// new start of the log.
+    /// Deletes the records of a partition before this offset; `None` means the high watermark. Returns the new log
+    /// start offset.
     ///
     /// # Errors
-    /// `Broker(OffsetOutOfRange)` for an offset beyond the high watermark; `Broker(PolicyViolation)` if the topic is only
-    /// compacted; otherwise as [`Admin::create_topics`].
+    /// `Broker(OffsetOutOfRange)` for an offset beyond the high watermark; `Broker(PolicyViolation)` if the topic is
+    /// only compacted; otherwise as [`Admin::create_topics`].
     pub async fn delete_records(
         &self,
         partition: &TopicPartition,

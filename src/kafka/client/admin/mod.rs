@@ -1,5 +1,5 @@
-//! The admin client, as far as the testbed needs it: topics, partitions, settings, elections, reassignments, the
-//! cluster's description and offsets.
+//! The subset of Kafka's admin client that the testbed needs: topics, partitions, settings, elections, reassignments,
+//! cluster metadata and offsets.
 
 mod changes;
 mod client;

@@ -1,4 +1,4 @@
-//! Changes to the offsets of a group without members, by its coordinator.
+//! Changing and deleting the offsets of inactive groups, through their coordinator.
 
 use kafka_protocol::messages::{
     alter_share_group_offsets_request::{
@@ -45,7 +45,7 @@ impl Admin {
         .await
     }
 
-    /// Sets the offsets at which a share group goes on.
+    /// Resets a share group's start offsets (KIP-932).
     ///
     /// # Errors
     /// `Broker(NonEmptyGroup)`; otherwise as [`Admin::create_topics`].
@@ -76,7 +76,7 @@ impl Admin {
         .await
     }
 
-    /// Lets a share group forget how far it is in these topics. A topic of which it knows nothing is no error.
+    /// Deletes a share group's offsets for these topics. Topics for which it has none are ignored.
     ///
     /// # Errors
     /// `Broker(NonEmptyGroup)`, `Broker(GroupIdNotFound)`; otherwise as [`Admin::create_topics`].

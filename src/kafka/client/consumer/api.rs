@@ -1,4 +1,4 @@
-//! The consumer for applications: subscribing, polling, committing, closing.
+//! The consumer's public API: subscribing, polling, committing and closing.
 
 use retrial_config::ConsumerConfig;
 use tokio::sync::oneshot::{Receiver, error::TryRecvError};
@@ -27,9 +27,9 @@ use crate::{
 ///   The background task leaves the group if the application does not poll for `max.poll.interval.ms`.
 /// - A poll moves positions past the records that it returns. A commit without offsets covers exactly those positions,
 ///   whether or not the application has processed the records.
-/// - Dropping the consumer is like the end of its process: it commits nothing and does not leave the group.
+/// - Dropping the consumer is like a crash of its process: it commits nothing and does not leave the group.
 ///   [`Consumer::close`] does both.
-/// - Await each call's future to its end; use `WakeupHandle` to end a call early.
+/// - The futures are not cancel-safe: await each to completion, and use `WakeupHandle` to interrupt a call.
 pub struct Consumer {
     pub(super) shared: Arc<Shared>,
     timer: LazyTimer,
@@ -38,7 +38,7 @@ pub struct Consumer {
     iterator: VecDeque<(TopicPartition, ConsumerRecord)>,
 }
 
-/// Ends the consumer's waiting call, or its next one, with `Wakeup`. Any task may use it.
+/// Makes the consumer's current or next blocking call fail with `Wakeup`. Any task may use it.
 #[derive(Clone)]
 pub struct WakeupHandle(Arc<Shared>);
 
@@ -52,7 +52,8 @@ impl WakeupHandle {
 pub struct CommitHandle(CommitOutcome);
 
 impl CommitHandle {
-    /// Waits for the outcome; `Closed` if the consumer ended first. The consumer does not retry; the application may.
+    /// Waits for the outcome, which is `Closed` if the consumer was closed first. The consumer does not retry a failed
+    /// asynchronous commit; the application may.
     pub async fn outcome(self) -> Result<()> {
         let outcome = self.0.await.unwrap_or(Err(ClientError::Closed));
         outcome.map_err(|error| {
@@ -66,9 +67,9 @@ impl CommitHandle {
 }
 
 impl Consumer {
-    /// Starts the background task.
+    /// Creates a consumer and starts its background task.
     ///
-    /// `env.rng` must be a child of the node's that no other client uses.
+    /// `env.rng` must be a namespace that no other client uses.
     ///
     /// # Errors
     /// `IllegalArgument` if a member of a classic group has no assignor.
@@ -88,7 +89,7 @@ impl Consumer {
         })
     }
 
-    /// Returns a handle with which another task ends a call that waits (`KafkaConsumer.wakeup`).
+    /// Returns a handle with which another task can interrupt a blocking call (`KafkaConsumer.wakeup`).
     pub fn wakeup_handle(&self) -> WakeupHandle {
         WakeupHandle(self.shared.clone())
     }
@@ -114,8 +115,11 @@ impl Consumer {
         })
     }
 
-    /// Subscribes to these topics instead of the previous ones; the group assigns partitions in later polls. Without
-    /// topics it does the same as [`Consumer::unsubscribe`].
+    /// Replaces the subscription; the group assigns partitions during later polls. An empty list is equivalent to
+    /// [`Consumer::unsubscribe`].
+    ///
+    /// # Errors
+    /// `InvalidGroupId` without `group.id`; `IllegalState` if the consumer uses a pattern or manual assignment.
     pub async fn subscribe(
         &mut self,
         topics: impl IntoIterator<Item = TopicName>,
@@ -133,7 +137,7 @@ impl Consumer {
         Ok(())
     }
 
-    /// Subscribes to the topics whose whole name matches a regular expression, also to those that are created later.
+    /// Subscribes to the topics whose whole name matches a regular expression, including topics that are created later.
     ///
     /// # Errors
     /// `IllegalArgument` if the expression is invalid; `IllegalState` if the consumer reads named topics or partitions.
@@ -150,8 +154,11 @@ impl Consumer {
         Ok(())
     }
 
-    /// Assigns these partitions without a group. With `group.id`, offsets can still be committed, and nothing prevents
-    /// conflicting commits of two such consumers.
+    /// Assigns partitions manually, without group management. With `group.id`, offsets can still be committed, and
+    /// nothing stops two such consumers from overwriting each other's commits.
+    ///
+    /// # Errors
+    /// `IllegalState` if the consumer has a subscription.
     pub async fn assign(
         &mut self,
         partitions: impl IntoIterator<Item = TopicPartition>,
@@ -167,15 +174,15 @@ impl Consumer {
         Ok(())
     }
 
-    /// Gives up all partitions and leaves the group, without a commit.
+    /// Revokes all partitions and leaves the group, without committing.
     pub async fn unsubscribe(&mut self) -> Result<()> {
         self.give_up_partitions().await;
         self.shared.lock().unsubscribe();
         Ok(())
     }
 
-    /// Returns records, or none when `timeout` has passed. It also returns none, early, if positions moved past batches
-    /// without records for applications.
+    /// Returns the next records, or none once `timeout` has passed. It also returns early and empty if positions
+    /// advanced only past control batches or aborted records.
     ///
     /// # Errors
     /// After an error, positions are unchanged.
@@ -183,7 +190,7 @@ impl Consumer {
     /// - `OffsetOutOfRange`, `LogTruncation` or `NoOffsetForPartition` with `auto.offset.reset = none`;
     /// - `CorruptRecord`, on each poll until a seek;
     /// - `IllegalState` without a subscription;
-    /// - fatal answers of the coordinator, such as `FencedInstanceIdException`.
+    /// - fatal errors from the coordinator, such as `FencedInstanceIdException`.
     pub async fn poll(&mut self, timeout: Duration) -> Result<ConsumerRecords> {
         let records = self.take_records(timeout).await?;
         let mut core = self.shared.lock();
@@ -191,7 +198,7 @@ impl Consumer {
         let is_kafkajs = config.library == ClientLibrary::Kafkajs;
         let are_done = !is_kafkajs && config.stores_offsets;
         for taken in &records.partitions {
-            // kafkajs counts a batch without records for the application as done.
+            // kafkajs treats a batch that has no application records as consumed.
             if are_done || is_kafkajs && taken.records.is_empty() {
                 core.cx.subscription.set_consumed(&taken.partition, taken.next);
             }
@@ -231,7 +238,7 @@ impl Consumer {
         Ok(None)
     }
 
-    /// Polls like `poll`, but a commit does not cover the records yet.
+    /// Like `poll`, but does not mark the records as consumed, so a commit does not cover them yet.
     async fn take_records(&mut self, timeout: Duration) -> Result<ConsumerRecords> {
         let deadline = self.shared.clock.now() + timeout;
         loop {
@@ -249,7 +256,7 @@ impl Consumer {
         }
     }
 
-    /// Waits until an event after `seen`, or until `until`.
+    /// Waits until the activity counter has moved past `seen`, or until `until`.
     async fn wait(&mut self, seen: u64, until: Instant) {
         self.shared.lock().cx.set_in_call(true);
         poll_fn(|cx| {
@@ -281,13 +288,13 @@ impl Consumer {
         self.shared.lock().told(callback);
     }
 
-    /// Commits the records of earlier polls, or the given offsets, and waits for the coordinator's answer. It retries
-    /// retriable errors for `default.api.timeout.ms`.
+    /// Commits the given offsets, or by default the positions after the records that polls have returned, and waits for
+    /// the coordinator's response. Retriable errors are retried until `default.api.timeout.ms` expires.
     ///
     /// # Errors
-    /// `CommitFailed` if the group has a new generation without this member; `RebalanceInProgress`; `Timeout`;
-    /// `Wakeup`; `NoOffset` if librdkafka has nothing to commit. Only after a `Timeout` or `Wakeup` may the offsets have
-    /// been committed.
+    /// `CommitFailed` if the group has rebalanced without this member; `RebalanceInProgress`; `Timeout`; `Wakeup`;
+    /// `NoOffset` if librdkafka has nothing to commit. After `Timeout` or `Wakeup`, and only then, the offsets may have
+    /// been committed anyway.
     pub async fn commit_sync(&mut self, offsets: Option<OffsetsByPartition>) -> Result<()> {
         let deadline = self.api_deadline();
         self.commit_until(offsets, CommitCause::Application, deadline).await
@@ -321,14 +328,14 @@ impl Consumer {
         }
     }
 
-    /// Commits the records of earlier polls, or the given offsets, without waiting and without retries.
+    /// Like [`Consumer::commit_sync`], but neither waits nor retries.
     pub fn commit_async(&mut self, offsets: Option<OffsetsByPartition>) -> Result<CommitHandle> {
         let mut core = self.shared.lock();
         let positions = core.positions_to_commit(offsets)?;
         Ok(CommitHandle(core.commit(positions, CommitCause::Application, CommitMode::Async)?))
     }
 
-    /// Waits for asynchronous commits to end.
+    /// Waits for pending asynchronous commits to complete.
     async fn drain_commits(&mut self, deadline: Instant) -> Result<()> {
         let drained = self.until(deadline, COMMITTING, |core| match core.group() {
             Ok((group, _)) if group.commits.has_pending() => Poll::Pending,
@@ -342,7 +349,7 @@ impl Consumer {
         core.cx.now + core.cx.config.default_api_timeout
     }
 
-    /// Calls `look` after each event until it is ready, the consumer is woken up, or `deadline` has passed.
+    /// Re-evaluates `look` after each event until it is ready, the consumer is woken up, or `deadline` passes.
     pub(super) async fn until<T>(
         &mut self,
         deadline: Instant,
@@ -392,7 +399,7 @@ impl Consumer {
         found.await
     }
 
-    /// Sleeps for the retry backoff; no event ends it early.
+    /// Sleeps for the retry backoff. Events do not interrupt it.
     pub(super) async fn back_off(
         &mut self,
         attempts: u32,
@@ -410,9 +417,9 @@ impl Consumer {
         Ok(())
     }
 
-    /// Closes the consumer within `timeout`: commits (with auto-commit, also after an error of the application), waits
-    /// for asynchronous commits, gives up all partitions, leaves the group. Errors are only reported as events, because
-    /// the application cannot react any more.
+    /// Closes the consumer gracefully within `timeout`. It commits if auto-commit is on (even if the application failed
+    /// to process the records), waits for asynchronous commits, revokes all partitions and leaves the group. Errors are
+    /// only reported as events, because the application can no longer react to them.
     pub async fn close(mut self, timeout: Duration) {
         let deadline = self.shared.clock.now() + timeout;
         let (in_group, auto_commit) = {
@@ -451,7 +458,7 @@ impl Drop for Consumer {
     }
 }
 
-/// Names the call whose time is up.
+/// The operation named in the timeout error of a commit.
 const COMMITTING: &str = "committing offsets";
 
 fn timed_out(what: &str) -> ClientError {
@@ -474,8 +481,8 @@ pub trait RebalanceListener: Send {
         Box::pin(std::future::ready(()))
     }
 
-    /// The partitions are assigned; their positions are not known yet. With `cooperative-sticky` these are only the new
-    /// ones.
+    /// The partitions have been assigned, but their positions are not known yet. With the cooperative protocol, these
+    /// are only the newly added partitions.
     fn on_assigned<'a>(
         &'a mut self,
         consumer: &'a mut Consumer,

@@ -1,7 +1,7 @@
-//! The assignment of partitions to members. The group's leader, one of the members, computes it.
+//! Client-side partition assignors, which the leader of a classic group runs.
 //!
-//! `range`, `roundrobin` and `sticky` use the eager protocol, which revokes all partitions first. `cooperative-sticky` lets
-//! members keep theirs during the rebalance. Departure: no assignor looks at racks (KIP-881).
+//! `range`, `roundrobin` and `sticky` use the eager protocol, which revokes all partitions before a rebalance. With
+//! `cooperative-sticky`, members keep theirs during it. Departure: no assignor is rack-aware (KIP-881).
 
 use retrial_config::AssignorKind;
 
@@ -29,7 +29,7 @@ impl Assignor {
         }
     }
 
-    /// Returns the name in JoinGroup.
+    /// Returns the protocol name used in JoinGroup.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Assignor::Range => "range",
@@ -70,7 +70,7 @@ fn member_order(a: &MemberSubscription, b: &MemberSubscription) -> std::cmp::Ord
     }
 }
 
-/// Assigns each topic by itself: consecutive partitions to each subscriber, one more to the first ones.
+/// Assigns each topic independently, as a contiguous range per subscriber. The first subscribers get the remainder.
 fn assign_ranges(
     members: &[&MemberSubscription],
     partitions: &SortedMap<TopicName, i32>,
@@ -96,7 +96,7 @@ fn assign_ranges(
     }
 }
 
-/// Assigns the partitions of all topics in turn, and skips members that do not subscribe to the topic.
+/// Assigns the partitions of all topics round-robin, skipping members that do not subscribe to the topic.
 fn assign_in_turn(
     members: &[&MemberSubscription],
     partitions: &SortedMap<TopicName, i32>,

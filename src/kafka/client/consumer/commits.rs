@@ -1,4 +1,4 @@
-//! Committing offsets: on request, by interval, and before a rebalance (`CommitRequestManager`).
+//! Offset commits: explicit, periodic, and before a rebalance (`CommitRequestManager`).
 
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
@@ -19,25 +19,25 @@ use crate::{
     network::{Answer, NodeKey, wire_name},
 };
 
-/// The trigger of a client library's automatic commits.
+/// What triggers a client library's auto-commit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum AutoCommitBy {
-    /// A poll of the application.
+    /// The application's call to `poll`.
     Poll,
-    /// A timer in the client's own task.
+    /// A timer in the client's background task.
     Timer,
-    /// The library's loop around the handler.
+    /// The library's own consume loop, which calls the application's handler.
     Loop,
 }
 
 pub(crate) struct Commits {
-    /// Commits for which the coordinator is not known or not connected yet.
+    /// Commits queued until the coordinator is known and connected.
     waiting: VecDeque<Commit>,
     in_flight: usize,
     /// When auto-commit is due.
     next_auto: Instant,
     revocation: Revocation,
-    /// Another instance took this one's `group.instance.id`; the next call returns the error.
+    /// True if another instance has taken over this `group.instance.id`. The next call returns the error.
     fenced: bool,
 }
 
@@ -46,7 +46,7 @@ pub(crate) struct Commits {
 struct Revocation {
     outcome: Option<CommitOutcome>,
     retry_at: Instant,
-    /// End of the time that the commit may take.
+    /// The deadline for the commit, including its retries.
     ends: Option<Instant>,
 }
 
@@ -65,7 +65,7 @@ impl Commits {
         if self.fenced { Err(ClientError::Broker(ResponseError::FencedInstanceId)) } else { Ok(()) }
     }
 
-    /// True if a commit has no outcome yet.
+    /// True if any commit is queued or in flight.
     pub(crate) fn has_pending(&self) -> bool {
         self.in_flight > 0 || self.waiting.iter().any(|commit| !is_given_up(commit))
     }
@@ -83,8 +83,9 @@ impl Commits {
         }
     }
 
-    /// Sends waiting commits, and commits for librdkafka: once per interval, it commits the records returned so far,
-    /// whether the application polls or not (`rd_kafka_cgrp_offset_commit_tmr_cb`). Returns when it is due again.
+    /// Sends queued commits, and runs librdkafka's auto-commit timer, which commits the stored offsets once per
+    /// interval whether or not the application polls (`rd_kafka_cgrp_offset_commit_tmr_cb`). Returns when the timer is
+    /// next due.
     pub(crate) fn poll(
         &mut self,
         cx: &mut Context,
@@ -93,7 +94,7 @@ impl Commits {
     ) -> Instant {
         self.send_waiting(cx, coordinator, member);
         if self.next_auto_commit(cx, AutoCommitBy::Timer) <= cx.now {
-            // It commits nothing during a rebalance, but the timer goes on.
+            // librdkafka skips the commit during a rebalance, but its timer keeps running.
             if !cx.subscription.is_group_managed() || member.is_stable() {
                 self.auto_commit(cx, coordinator, member);
             } else {
@@ -103,7 +104,7 @@ impl Commits {
         self.next_auto_commit(cx, AutoCommitBy::Timer)
     }
 
-    /// Restarts the interval for a new generation, except for a timer.
+    /// Restarts the auto-commit interval for a new generation, in libraries that commit from `poll`.
     pub(crate) fn restart_auto_commit(&mut self, cx: &Context) {
         if auto_commit_by(cx) == AutoCommitBy::Poll {
             self.next_auto = cx.now + cx.config.auto_commit_interval;
@@ -131,18 +132,18 @@ impl Commits {
         }
     }
 
-    /// True if the last commit was an `auto.commit.interval.ms` ago.
+    /// True if `auto.commit.interval.ms` has elapsed since the last commit.
     pub(crate) fn is_interval_over(&self, cx: &Context) -> bool {
         self.next_auto <= cx.now
     }
 
-    /// Returns when a waiting poll has something to commit.
+    /// Returns when a blocked poll must wake up to commit.
     pub(crate) fn deadlines(&self, cx: &Context) -> [Instant; 2] {
         [self.next_auto_commit(cx, AutoCommitBy::Poll), self.revocation.retry_at]
     }
 
-    /// Commits the consumed offsets before partitions are revoked, with auto-commit. Returns true when that has ended.
-    /// A retriable error is retried until `max.poll.interval.ms` have passed.
+    /// Drives the auto-commit that precedes a revocation, and returns true once it is finished. Retriable errors are
+    /// retried for up to `max.poll.interval.ms`.
     pub(crate) fn ended_before_revocation(
         &mut self,
         cx: &mut Context,
@@ -180,7 +181,7 @@ impl Commits {
         true
     }
 
-    /// Ends the wait for that commit, because the partitions are lost.
+    /// Abandons the commit before revocation, because the partitions have been lost.
     pub(crate) fn forget_revocation(&mut self) {
         self.revocation = Revocation::default();
     }
@@ -216,7 +217,7 @@ impl Commits {
         while !self.waiting.is_empty() {
             let Some(ready) = coordinator.ready(cx).transpose() else { return };
             let Some(commit) = self.waiting.pop_front() else { return };
-            // An application that assigns its partitions itself has no membership.
+            // With manual assignment there is no generation.
             let generation = match cx.subscription.is_group_managed() {
                 true => member.generation_for_commit(cx),
                 false => Ok(Generation::none()),
@@ -329,7 +330,7 @@ impl Commits {
         cx.wake_app();
     }
 
-    /// Fails the commits that wait for a coordinator, because the coordinator cannot be found.
+    /// Fails the queued commits, because the coordinator lookup has failed.
     pub(crate) fn fail_waiting(&mut self, cx: &mut Context, error: &ClientError) {
         for commit in std::mem::take(&mut self.waiting) {
             self.end(cx, commit, Err(error.clone()));
@@ -345,7 +346,7 @@ fn auto_commit_by(cx: &Context) -> AutoCommitBy {
     }
 }
 
-/// True if the call that waited for the commit has ended before the commit was sent.
+/// True for a synchronous commit whose caller has stopped waiting for it.
 fn is_given_up(commit: &Commit) -> bool {
     commit.mode == CommitMode::Sync && commit.outcome.is_closed()
 }

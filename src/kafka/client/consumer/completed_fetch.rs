@@ -1,7 +1,8 @@
-//! A partition's part of one Fetch response (`CompletedFetch`). Its batches are decoded when the application polls.
+//! One partition's data from a Fetch response (`CompletedFetch`). Batches are decoded lazily, when the application
+//! polls.
 //!
-//! With `read_committed` the response names the aborted transactions. A batch belongs to one of them if its producer has
-//! begun one and the marker that ends it has not been passed.
+//! With `read_committed`, the response lists the aborted transactions. A batch is skipped if its producer has started
+//! one of them and the abort marker has not been reached yet.
 
 use kafka_protocol::messages::fetch_response::{AbortedTransaction, PartitionData};
 use retrial_config::IsolationLevel;
@@ -26,9 +27,9 @@ pub(crate) struct CompletedFetch {
     found_batch: bool,
     /// Aborted transactions that begin after the batches read so far, by first offset.
     aborted: VecDeque<AbortedTransaction>,
-    /// The producers whose transaction at this place of the log is an aborted one.
+    /// The producers that are inside an aborted transaction at the current offset.
     aborting: SortedSet<ProducerId>,
-    /// The error of the next batch, which nothing passes over but a seek.
+    /// The error of a corrupt next batch. Only a seek gets past it.
     broken: Option<ClientError>,
 }
 
@@ -81,8 +82,8 @@ impl CompletedFetch {
         self.current.is_none() && self.batches.rest().is_empty() && self.broken.is_none()
     }
 
-    /// Returns up to `limit` records from the position on, and moves the position past them. Batches without records
-    /// for applications only move it. The next call returns an error that follows good records.
+    /// Returns up to `limit` records and advances the position past them, and past any skipped batches. An error that
+    /// follows valid records is deferred to the next call.
     pub(crate) fn take(&mut self, limit: usize, check_crcs: bool) -> Result<Vec<ConsumerRecord>> {
         let mut taken = Vec::new();
         if let Some(error) = &self.broken {
@@ -146,7 +147,7 @@ impl CompletedFetch {
             self.current = Some((batch, records));
             return Ok(true);
         }
-        // The rest is the beginning of a batch that did not fit into the response.
+        // Any remaining bytes are a partial batch that did not fit into the response.
         let cut_off = !self.batches.rest().is_empty();
         self.batches = Batches::new(Bytes::new());
         if cut_off && !self.found_batch {
@@ -224,7 +225,7 @@ mod tests {
             self.append(&marker.to_batch(producer, TIME), 1);
         }
 
-        /// Returns a response that names these aborted transactions, by producer and first offset.
+        /// Returns a response that lists these aborted transactions, as producer id and first offset.
         fn fetch(&self, from: i64, aborted: &[(i64, i64)]) -> CompletedFetch {
             let transaction = |(producer, first): &(i64, i64)| {
                 AbortedTransaction::default()

@@ -1,8 +1,9 @@
-//! Membership in a group of KIP-848, from one member's side (`ConsumerHeartbeatRequestManager`,
+//! The member's side of the KIP-848 consumer group protocol (`ConsumerHeartbeatRequestManager`,
 //! `ConsumerMembershipManager`).
 //!
-//! The member joins, stays and leaves with heartbeats, which the background task sends. Their answers have the member's
-//! epoch and its assignment. The coordinator decides how often they come, and only it watches the session.
+//! The member joins, stays and leaves through heartbeats, which the background task sends. The responses carry the
+//! member epoch and the assignment. The coordinator sets the heartbeat interval, and only the coordinator tracks the
+//! session timeout.
 
 use rand::RngExt as _;
 use retrial_env::Rng;
@@ -21,40 +22,40 @@ use crate::{
     network::{Answer, NodeKey, wire_name},
 };
 
-/// The epoch of a member that joins.
+/// The member epoch that requests a join.
 const JOINING: GenerationId = GenerationId(0);
-/// The epoch of a member that leaves.
+/// The member epoch that requests a leave.
 const LEAVING: GenerationId = GenerationId(-1);
-/// The epoch of a static member that leaves for a while.
+/// The member epoch with which a static member leaves temporarily.
 const AWAY: GenerationId = GenerationId(-2);
 
-/// A member id is a `Uuid` in Base64.
+/// A member id is a `Uuid` in URL-safe Base64.
 const ID_LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 const ID_LENGTH: usize = 22;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum MemberState {
-    /// The member has not joined yet, has left, or was fenced. The next poll gives up its partitions, and joins.
+    /// The member has not joined yet, has left, or was fenced. The next poll reports its partitions as lost, and joins.
     Outside,
     Joining,
     Joined,
-    /// The coordinator refused the member for good.
+    /// The coordinator returned a non-retriable error.
     Fatal,
 }
 
 pub(crate) struct ConsumerMember {
     state: MemberState,
-    /// The member's id, which it keeps for life (KIP-1082), and its last epoch in the group.
+    /// The member id, which stays the same for the consumer's lifetime (KIP-1082), and the latest member epoch.
     generation: Generation,
     reconciliation: Reconciliation,
-    /// The subscription that the coordinator knows; `None` if the next heartbeat must say everything.
+    /// The subscription last sent to the coordinator; `None` if the next heartbeat must include all fields.
     told: Option<SortedSet<TopicName>>,
-    /// The regular expression that the coordinator knows.
+    /// The regular expression last sent to the coordinator.
     told_pattern: Option<StrBytes>,
     next_at: Instant,
     poll_ends: Instant,
     failures: u32,
-    /// The number of heartbeats without an answer. Only the one that leaves does not wait for the one before it.
+    /// The number of heartbeats in flight. Only a leave heartbeat is sent while another is outstanding.
     in_flight: usize,
     /// The error that the next poll returns.
     failure: Option<ClientError>,
@@ -80,7 +81,7 @@ impl ConsumerMember {
         }
     }
 
-    /// Does the member's part of a poll: joins the group, or takes the next step towards its assignment.
+    /// Runs the member's part of a poll: joins the group, or takes the next reconciliation step.
     pub(crate) fn polled(
         &mut self,
         cx: &mut Context,
@@ -100,7 +101,7 @@ impl ConsumerMember {
             return Err(error);
         }
         match self.state {
-            // The answers to an earlier membership must not count for the next one.
+            // Wait for outstanding heartbeats, so that their responses are not applied to the new membership.
             MemberState::Outside if self.in_flight == 0 => {
                 self.state = MemberState::Joining;
                 self.reconciliation = Reconciliation::default();
@@ -138,7 +139,7 @@ impl ConsumerMember {
             .with_instance_id(cx.config.group_instance_id.as_deref().map(text))
     }
 
-    /// Sends a heartbeat with the fields that the coordinator does not know yet (`HeartbeatState.buildRequestData`).
+    /// Sends a heartbeat with only the fields that have changed (`HeartbeatState.buildRequestData`).
     fn send_heartbeat(&mut self, cx: &mut Context, coordinator: &Coordinator, node: NodeKey) {
         let mut request = self.request(cx, coordinator);
         let config = &cx.config;
@@ -152,7 +153,7 @@ impl ConsumerMember {
         }
         let pattern = cx.subscription.pattern.as_ref().map(|pattern| pattern.text.clone());
         if self.told.is_none() && pattern.is_some() || self.told_pattern != pattern {
-            // An empty expression ends the one before.
+            // An empty expression clears the previous one.
             request.subscribed_topic_regex = Some(pattern.clone().unwrap_or_default());
             self.told_pattern = pattern;
         }
@@ -221,7 +222,7 @@ impl ConsumerMember {
         }
     }
 
-    /// Ends the membership, because the coordinator does not accept it.
+    /// Ends the membership, because the coordinator has rejected it.
     fn fenced(&mut self, cx: &mut Context, error: ResponseError, next: MemberState) {
         if self.state == MemberState::Joined {
             let reason = LeaveReason::Fenced(exception_of(error).into());
@@ -230,7 +231,7 @@ impl ConsumerMember {
         self.end(cx, next);
     }
 
-    /// Stops the heartbeats for good. The application must close the consumer.
+    /// Stops heartbeating permanently. The application must close the consumer.
     fn fail(&mut self, cx: &mut Context, error: ClientError) {
         match error {
             ClientError::Broker(code) => self.fenced(cx, code, MemberState::Fatal),
@@ -255,7 +256,8 @@ impl Member for ConsumerMember {
         &self.generation
     }
 
-    /// Outside of its group Java commits without an epoch. The coordinator accepts that if the group is empty.
+    /// When it is not a member, the Java client commits without an epoch. The coordinator accepts that if the group is
+    /// empty.
     fn generation_for_commit(&self, cx: &Context) -> Result<Generation> {
         match (self.state, cx.config.library) {
             (MemberState::Joined, _) => Ok(self.generation.clone()),
@@ -264,7 +266,7 @@ impl Member for ConsumerMember {
         }
     }
 
-    /// Only the answer to a heartbeat ends the membership. librdkafka sends the next one at once.
+    /// Only a heartbeat response can end the membership. librdkafka sends its next heartbeat immediately.
     fn commit_refused(
         &mut self,
         cx: &Context,
@@ -302,7 +304,7 @@ impl Member for ConsumerMember {
         let node = match coordinator.ready(cx) {
             Ok(Some(node)) => node,
             Ok(None) => {
-                // The coordinator may just have turned out to be unreachable.
+                // `ready` may just have found the coordinator unreachable.
                 if coordinator.node(cx).is_none() {
                     coordinator.look_up(cx);
                 }

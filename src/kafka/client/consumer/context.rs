@@ -15,8 +15,8 @@ use crate::{
     retry::Backoff,
 };
 
-/// The number of requests that a consumer pipelines to one broker (`ConsumerUtils`), so that commits and heartbeats do
-/// not wait for each other.
+/// The maximum number of requests in flight per connection (`ConsumerUtils`). It is high, so that commits and
+/// heartbeats do not block each other.
 const MAX_IN_FLIGHT: usize = 100;
 
 pub(crate) struct Context {
@@ -26,19 +26,19 @@ pub(crate) struct Context {
     pub(crate) cluster: Cluster<Request>,
     pub(crate) subscription: Subscription,
     pub(crate) events: Events,
-    /// The membership with which a member of KIP-848 asks for committed offsets, while it is in its group.
+    /// The member id and epoch that a KIP-848 member sends in OffsetFetch; `None` outside a group.
     pub(crate) fetches_as: Option<Generation>,
     retry: Backoff,
     rng: ChaCha8Rng,
-    /// The earliest end of a reconnect backoff for which a request of the current poll waits.
+    /// The earliest expiry of a reconnect backoff that blocks a request of the current poll.
     reconnect_at: Option<Instant>,
     /// Wakes the background task.
     task: Waker,
-    /// Wakes the application's waiting call, if there is one.
+    /// Wakes the application's blocked call, if any.
     app: Waker,
-    /// Counts events for a waiting call, so that it misses none between checking and waiting.
+    /// An event counter, which prevents lost wakeups between checking a condition and waiting.
     activity: u64,
-    /// True while a call of the application waits.
+    /// True while the application is blocked in a call.
     pub(crate) in_call: bool,
 }
 
@@ -78,7 +78,7 @@ impl Context {
         }
     }
 
-    /// Forgets the reconnect backoffs for which earlier polls waited.
+    /// Clears the reconnect deadline of the previous poll.
     pub(crate) fn begin_poll(&mut self) {
         self.reconnect_at = None;
     }
@@ -87,12 +87,12 @@ impl Context {
         self.reconnect_at.unwrap_or(Instant::FAR_FUTURE)
     }
 
-    /// Returns the wait after `failures` earlier failures.
+    /// Returns the retry backoff after `failures` earlier failures.
     pub(crate) fn retry_delay(&mut self, failures: u32) -> Duration {
         self.retry.delay(failures, &mut self.rng)
     }
 
-    /// Returns the end of the shortest wait after a failure.
+    /// Returns when the initial retry backoff would expire.
     pub(crate) fn retry_soon(&self) -> Instant {
         self.now + self.retry.initial()
     }
@@ -116,13 +116,13 @@ impl Context {
         self.wake_task();
     }
 
-    /// Requests metadata for a call of the application.
+    /// Requests a metadata refresh and wakes the background task to send it.
     pub(crate) fn request_metadata(&mut self) {
         self.cluster.metadata_mut().request_update();
         self.wake_task();
     }
 
-    /// Notes that the application's call begins to wait, or ends its wait.
+    /// Records whether the application is blocked in a call. kafkajs only heartbeats while it is.
     pub(crate) fn set_in_call(&mut self, in_call: bool) {
         self.in_call = in_call;
         if in_call && self.config.library == ClientLibrary::Kafkajs {
@@ -138,7 +138,7 @@ impl Context {
         self.task.clone_from(waker);
     }
 
-    /// Wakes the application's waiting call, which checks its condition again.
+    /// Wakes the application's blocked call, which then rechecks its condition.
     pub(crate) fn wake_app(&mut self) {
         self.activity += 1;
         self.app.wake_by_ref();

@@ -1,4 +1,4 @@
-//! The group's coordinator: finding it, and noticing that it moved (`CoordinatorRequestManager`).
+//! Group coordinator discovery (`CoordinatorRequestManager`).
 
 use super::{context::Context, request::Request};
 use crate::prelude::*;
@@ -18,7 +18,7 @@ enum Lookup {
     /// The next lookup may be sent at this instant.
     Idle(Instant),
     InFlight,
-    /// An error for the application, because another lookup would fail too.
+    /// A non-retriable error, to be returned to the application.
     Failed(ClientError),
 }
 
@@ -27,7 +27,7 @@ impl Coordinator {
         Coordinator { group, broker: None, lookup: Lookup::Idle(Instant::default()), failures: 0 }
     }
 
-    /// Returns the group's id as requests have it.
+    /// Returns the group id in its wire type.
     pub(crate) fn group(&self) -> StrBytes {
         text(self.group.as_str())
     }
@@ -42,8 +42,8 @@ impl Coordinator {
         Some(node)
     }
 
-    /// Returns the coordinator if a request can be sent to it now; otherwise looks it up or connects. An error means
-    /// that another attempt would fail too.
+    /// Returns the coordinator if a request can be sent to it now; otherwise starts a lookup or a connection. Errors
+    /// are not retriable.
     pub(crate) fn ready(&mut self, cx: &mut Context) -> Result<Option<NodeKey>> {
         let Some(node) = self.node(cx) else {
             self.look_up(cx);
@@ -64,7 +64,7 @@ impl Coordinator {
         }
     }
 
-    /// Returns when another lookup may be sent, if one waits for that.
+    /// Returns when the lookup backoff expires, if a lookup is waiting for it.
     pub(crate) fn next_lookup(&self, now: Instant) -> Instant {
         match self.lookup {
             Lookup::Idle(at) if self.broker.is_none() && at > now => at,
@@ -84,7 +84,7 @@ impl Coordinator {
         });
     }
 
-    /// Handles the answer to a lookup. After an error, nothing can be sent to the coordinator for now.
+    /// Handles a FindCoordinator response. After an error the coordinator is still unknown.
     pub(crate) fn handle_lookup(&mut self, cx: &mut Context, answer: Answer) -> Result<()> {
         let found = answer
             .read::<FindCoordinatorResponse>()
@@ -95,7 +95,7 @@ impl Coordinator {
             self.lookup = Lookup::Failed(error.clone());
             return Err(error.clone());
         }
-        // If the coordinator cannot be reached, the next lookup waits for the backoff.
+        // Back off even after a success, in case this coordinator turns out to be unreachable.
         self.lookup = Lookup::Idle(cx.now + cx.retry_delay(self.failures));
         self.failures += 1;
         match found {
@@ -113,15 +113,15 @@ impl Coordinator {
         }
     }
 
-    /// Forgets the coordinator, because it moved or does not answer. Requests in flight to it fail.
+    /// Forgets the coordinator, because it has moved or is unresponsive. Requests in flight to it fail.
     pub(crate) fn mark_unknown(&mut self, cx: &mut Context) {
         if let Some(broker) = self.broker.take() {
             cx.cluster.disconnect(NodeKey::Coordinator(broker), cx.now);
         }
     }
 
-    /// Decodes a response of the coordinator and returns it with its error, which `code` finds. The coordinator must be
-    /// looked up again after a lost connection, and if it is not the coordinator any more.
+    /// Decodes a coordinator's response and returns it with the error that `code` extracts. A disconnect, a timeout,
+    /// NOT_COORDINATOR or COORDINATOR_NOT_AVAILABLE marks the coordinator unknown.
     pub(crate) fn read<M: Codec>(
         &mut self,
         cx: &mut Context,

@@ -1,9 +1,9 @@
-//! The consumer's state, which the application's calls and the background task share under a lock: the request managers
-//! and their order.
+//! The consumer's state, shared under a lock by the application's calls and the background task. It owns the request
+//! managers and decides the order in which they run.
 //!
-//! The background task moves bytes, handles responses and sends heartbeats. All that Kafka does in `poll()` happens in
-//! the application's call: joining, revoking and assigning partitions, auto-commit, finding positions, returning
-//! records. A JoinGroup response is kept until then.
+//! The background task does network I/O, handles responses and sends heartbeats. Everything that Kafka does in `poll()`
+//! happens in the application's call here too: joining, revoking and assigning partitions, auto-commit, updating
+//! positions and returning records. A JoinGroup response is buffered until then.
 
 use retrial_config::{GroupProtocol, TruncationDetection};
 use retrial_env::Rng;
@@ -68,7 +68,7 @@ pub(crate) enum PollStep {
     Wait(Instant),
 }
 
-/// The remaining time of a poll; after `Up` it ends with this step.
+/// Whether a poll has time left. With `Up`, this step is its last.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum PollTime {
     Left,
@@ -134,7 +134,7 @@ impl Group {
         Ok(Group { coordinator: Coordinator::new(id), protocol, commits: Commits::new(cx) })
     }
 
-    /// Joins the group if that is needed, and takes over its assignment.
+    /// Joins the group if necessary, and applies the assignment.
     fn join(&mut self, cx: &mut Context) -> Result<JoinStep> {
         let Group { coordinator, protocol, commits } = self;
         let (membership, rebalance) = match protocol {
@@ -160,7 +160,7 @@ impl Group {
                 commits.handle(cx, coordinator, protocol.member_mut(), commit, &sent, answer);
             }
             Request::Committed(reply) => {
-                // The send fails if the call has ended.
+                // The send fails if the caller has stopped waiting.
                 let _ = reply.send(positions::read_committed_offsets(cx, coordinator, answer));
             }
             request => protocol.handle(cx, coordinator, request, answer),
@@ -211,8 +211,8 @@ impl Core {
         };
         let ready = match (step, &mut self.group) {
             (JoinStep::Tell(callback), _) => return Ok(PollStep::Tell(callback)),
-            // Without a coordinator, Kafka spends the whole poll looking for it before it returns buffered records.
-            // A rebalance in progress does not hold records back. librdkafka fetches without a coordinator, too.
+            // Without a coordinator, Kafka spends the whole poll looking for it before it returns buffered records. A
+            // rebalance in progress does not withhold records. librdkafka fetches without a coordinator, too.
             (JoinStep::Wait, Some(group)) => {
                 cx.config.library == ClientLibrary::Librdkafka
                     || group.coordinator.node(cx).is_some()
@@ -227,7 +227,7 @@ impl Core {
             let records = self.fetcher.collect(cx)?;
             // Responses may have shown that positions are out of range.
             positions::send_resets(cx);
-            // kafkajs fetches when all that it has is handled.
+            // kafkajs fetches only after all buffered records have been handled.
             let is_idle = records.partitions.is_empty() && self.fetcher.is_empty();
             if cx.config.library != ClientLibrary::Kafkajs || is_idle {
                 self.fetcher.poll(cx);
@@ -246,7 +246,7 @@ impl Core {
         }
     }
 
-    /// True if kafkajs commits before the end of its batch.
+    /// True if kafkajs would commit in the middle of a batch.
     pub(crate) fn is_auto_commit_due(&self) -> bool {
         let cx = &self.cx;
         let threshold = cx.config.auto_commit_threshold;
@@ -254,14 +254,14 @@ impl Core {
             || self.group.as_ref().is_some_and(|group| group.commits.is_interval_over(cx))
     }
 
-    /// Works towards a position for every assigned partition; see [`Positions::poll`].
+    /// Makes progress towards a position for every assigned partition; see [`Positions::poll`].
     pub(crate) fn update_positions(&mut self) -> Result<bool> {
         let coordinator = self.group.as_mut().map(|group| &mut group.coordinator);
         self.positions.poll(&mut self.cx, coordinator)
     }
 
-    /// Returns the next instant at which a waiting poll has something to do. Overdue work waits for an event, which
-    /// wakes the poll: a commit for its coordinator, a position for its leader.
+    /// Returns when a blocked poll must next wake up. Overdue work is ignored, because it is waiting for an event that
+    /// will wake the poll anyway: a commit for its coordinator, a position for its leader.
     pub(crate) fn next_poll(&self) -> Instant {
         let cx = &self.cx;
         let now = cx.now;
@@ -287,7 +287,7 @@ impl Core {
         if std::mem::take(&mut self.woken_up) { Err(ClientError::Wakeup) } else { Ok(()) }
     }
 
-    /// Runs one turn of the background task. Returns when the next one is due.
+    /// Runs one iteration of the background task, and returns when the next is due.
     pub(crate) fn turn(&mut self, task: &mut std::task::Context<'_>) -> Instant {
         let cx = &mut self.cx;
         let happened = cx.cluster.poll(task, cx.now);
@@ -314,7 +314,7 @@ impl Core {
             Request::Reset(partitions) => self.positions.handle_reset(cx, partitions, answer),
             Request::Validate(asked) => self.positions.handle_validation(cx, asked, answer),
             Request::ListOffsets(reply, partitions) => {
-                // The send fails if the call has ended.
+                // The send fails if the caller has stopped waiting.
                 let _ = reply.send(positions::read_offsets(cx, partitions, answer));
             }
             request => {
@@ -350,12 +350,12 @@ impl Core {
         Ok(commits.start(cx, coordinator, protocol.member(), positions, cause, mode))
     }
 
-    /// Returns the call of the listener before the consumer leaves its group (`onLeavePrepare`).
+    /// Returns the listener callback to run before the consumer leaves its group (`onLeavePrepare`).
     pub(crate) fn prepare_leave(&mut self) -> Option<Callback> {
         member::prepare_leave(&self.cx, self.group.as_ref()?.protocol.member())
     }
 
-    /// Takes partitions away, after the listener was called for them.
+    /// Removes revoked or lost partitions once their listener callback has returned.
     pub(crate) fn told(&mut self, callback: Callback) {
         if let Some(group) = &self.group {
             member::given_up(&mut self.cx, group.protocol.member(), callback);

@@ -1,7 +1,7 @@
-//! Fetched data between the network and the application (`FetchRequestManager`, `FetchCollector`). Each broker has at
-//! most one fetch in flight. Responses are buffered until the application polls.
+//! Sends fetches and buffers their responses until the application polls (`FetchRequestManager`, `FetchCollector`). At
+//! most one fetch is in flight per broker.
 //!
-//! Departure: there are no fetch sessions.
+//! Departure: fetch sessions (KIP-227) are not used.
 
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use retrial_events::name_of;
@@ -119,8 +119,8 @@ impl Fetcher {
         }
     }
 
-    /// Returns up to `max.poll.records` records and moves positions past them. An error waits for a poll that has no
-    /// records to return. Paused partitions keep their data.
+    /// Returns up to `max.poll.records` records and advances the positions past them. An error is deferred until a poll
+    /// has no records to return. Data of paused partitions stays buffered.
     pub(crate) fn collect(&mut self, cx: &mut Context) -> Result<ConsumerRecords> {
         let mut records = ConsumerRecords::default();
         let mut remaining = cx.config.max_poll_records;
@@ -140,7 +140,7 @@ impl Fetcher {
                     if !fetch.is_drained() {
                         self.completed.push_front(fetch);
                     }
-                    // Its batches have one partition.
+                    // A kafkajs batch covers a single partition.
                     if cx.config.library == ClientLibrary::Kafkajs && !records.partitions.is_empty()
                     {
                         break;
@@ -185,7 +185,7 @@ impl Fetcher {
                 cx.subscription.set_end(partition, fetch.end(cx.config.isolation_level));
                 return fetch.take(limit, cx.config.check_crcs).map(Some);
             }
-            // A follower may lag behind, so the leader is asked before the position is reset.
+            // A follower may be lagging, so retry at the leader before resetting the position.
             Some(E::OffsetOutOfRange) if self.read_replicas.forget(partition) => {}
             Some(E::OffsetOutOfRange) => {
                 reached!("consumer: finds its position out of range at the leader");
@@ -209,7 +209,7 @@ impl Fetcher {
     }
 }
 
-/// Returns a number of bytes as requests have it.
+/// Converts a byte count to its wire type, saturating.
 fn bytes(number: usize) -> i32 {
     i32::try_from(number).unwrap_or(i32::MAX)
 }

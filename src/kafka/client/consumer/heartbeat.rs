@@ -1,4 +1,4 @@
-//! When to send a heartbeat, and when the session or the application has timed out (`Heartbeat`).
+//! The timers of a classic group member: heartbeat interval, session timeout and poll timeout (`Heartbeat`).
 
 use super::context::Context;
 use crate::prelude::*;
@@ -9,16 +9,16 @@ pub(crate) struct Heartbeat {
     session_ends: Instant,
     poll_ends: Instant,
     failures: u32,
-    /// True until the last heartbeat is answered.
+    /// True while a heartbeat awaits its response.
     is_in_flight: bool,
 }
 
-/// The next act of a member with a coordinator.
+/// What a member must do next.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum MemberAction {
-    /// The coordinator did not answer for `session.timeout.ms`.
+    /// Rediscover the coordinator, which has not responded for `session.timeout.ms`.
     NewCoordinator,
-    /// The application did not poll for `max.poll.interval.ms`.
+    /// Leave the group, because the application has not polled for `max.poll.interval.ms`.
     Leave,
     Heartbeat,
     Nothing,
@@ -34,12 +34,12 @@ impl Heartbeat {
         }
     }
 
-    /// True if a heartbeat is due or not answered.
+    /// True if a heartbeat is due or in flight.
     pub(crate) fn is_open(&self, now: Instant) -> bool {
         self.is_in_flight || now >= self.next_at
     }
 
-    /// Notes a poll of the application.
+    /// Restarts the poll timeout.
     pub(crate) fn polled(&mut self, cx: &Context) {
         self.poll_ends = deadline(cx, cx.config.max_poll_interval);
     }
@@ -84,7 +84,7 @@ impl Heartbeat {
     }
 }
 
-/// Returns the end of a timeout that the client watches. kafkajs watches none, and leaves them to the coordinator.
+/// Returns the deadline of a client-side timeout. kafkajs has none, and relies on the coordinator's.
 fn deadline(cx: &Context, after: Duration) -> Instant {
     match cx.config.library {
         ClientLibrary::Kafkajs => Instant::FAR_FUTURE,

@@ -1,35 +1,35 @@
-//! The topics with which librdkafka joins its group: those of the subscription that exist (`rd_kafka_cgrp_join`).
+//! librdkafka joins its group with only those subscribed topics that exist (`rd_kafka_cgrp_join`).
 //!
-//! It looks for missing topics when it joins, and with each regular refresh of its metadata. It does not create them.
-//! A member whose topics are all missing does not join, and looks for them every second.
+//! It checks for missing topics when it joins and on each periodic metadata refresh, but does not create them. If all
+//! of its topics are missing, it does not join, and checks again every second.
 
 use super::context::Context;
 use crate::prelude::*;
 
-/// The pause between two looks if no topic exists (`rkcg_join_intvl`).
+/// The interval between checks while no subscribed topic exists (`rkcg_join_intvl`).
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// The existing topics of the subscription, each with its number of partitions.
 pub(crate) type KnownTopics = SortedMap<TopicName, usize>;
 
-/// Looks for topics that are missing.
+/// The state of the check for missing topics.
 #[derive(Default)]
 pub(crate) struct Search {
-    /// The metadata that was known when the search began.
+    /// The metadata version when the check started; only a newer one can complete it.
     after_version: Option<u64>,
     /// No search before this instant.
     next_at: Instant,
-    /// Missing topics that the application knows of.
+    /// Missing topics that have been reported to the application.
     told: SortedSet<TopicName>,
 }
 
 impl Search {
-    /// Returns when a waiting poll searches again.
+    /// Returns when a blocked poll must check again.
     pub(crate) fn next_at(&self) -> Instant {
         self.next_at
     }
 
-    /// Returns the topics with which to join. `None` while it searches for others, and while no topic exists.
+    /// Returns the topics to join with; `None` while a check is in progress or no topic exists.
     pub(crate) fn topics(&mut self, cx: &mut Context) -> Option<KnownTopics> {
         let known = known(cx);
         let subscribed = cx.subscription.topics().map_or(0, SortedSet::len);
@@ -52,7 +52,7 @@ impl Search {
         Some(known)
     }
 
-    /// Tells the application once of each topic that is missing.
+    /// Reports each missing topic to the application, once.
     pub(crate) fn tell_missing(&mut self, cx: &Context) {
         for topic in cx.subscription.topics().into_iter().flatten() {
             match cx.cluster.metadata().error(topic) {

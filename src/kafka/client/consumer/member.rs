@@ -1,4 +1,4 @@
-//! A member of a group, whatever its protocol: what commits and the application need of it, and the calls of the listener.
+//! What both group protocols have in common: the [`Member`] trait and the listener callbacks.
 
 use super::{context::Context, coordinator::Coordinator, request::Generation};
 use crate::error::{ClientError, Result};
@@ -8,14 +8,14 @@ pub(crate) trait Member {
     /// Returns the member id, with the generation or the member epoch.
     fn generation(&self) -> &Generation;
 
-    /// Returns the membership for the offsets of a transaction. After the member was removed it stays, so that the
-    /// coordinator refuses them.
+    /// Returns the membership to send with transactional offsets. It is kept after the member has been removed, so that
+    /// the coordinator fences the commit.
     fn generation_for_transaction(&self) -> &Generation;
 
     /// Returns the membership under which to commit partitions that the group has assigned.
     fn generation_for_commit(&self, cx: &Context) -> Result<Generation>;
 
-    /// Applies the coordinator's error to a commit, and returns the error for the application.
+    /// Handles an error in an OffsetCommit response, and returns the error for the application.
     fn commit_refused(
         &mut self,
         cx: &Context,
@@ -29,17 +29,17 @@ pub(crate) trait Member {
     /// True if the member is not in its group, so that its partitions may belong to others.
     fn is_lost(&self) -> bool;
 
-    /// True while the coordinator has not answered that the member has left.
+    /// True while a request to leave the group is in flight.
     fn is_leaving(&self) -> bool;
 
-    /// Sends a heartbeat if one is due, and watches the timeouts. Returns when the next turn is due.
+    /// Sends a heartbeat if one is due, and checks the timeouts. Returns when to call again.
     fn poll(&mut self, cx: &mut Context, coordinator: &mut Coordinator) -> Instant;
 
-    /// Leaves the group if this is a member. The group keeps a static one until its session ends.
+    /// Leaves the group, if this is a member. A static member stays in the group until its session expires.
     fn leave(&mut self, cx: &mut Context, coordinator: &mut Coordinator, reason: LeaveReason);
 }
 
-/// A call of the application's listener that must precede the next step of the rebalance.
+/// A listener callback that must run before the rebalance can continue.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Callback {
     Revoked(Vec<TopicPartition>),
@@ -56,7 +56,7 @@ pub(crate) enum JoinStep {
     Tell(Callback),
 }
 
-/// Returns the call of the listener before the consumer leaves its group (`onLeavePrepare`).
+/// Returns the listener callback to run before the consumer leaves its group (`onLeavePrepare`).
 pub(crate) fn prepare_leave(cx: &Context, member: &dyn Member) -> Option<Callback> {
     let partitions = cx.subscription.assignment();
     if partitions.is_empty() || !cx.subscription.is_group_managed() {
@@ -65,7 +65,7 @@ pub(crate) fn prepare_leave(cx: &Context, member: &dyn Member) -> Option<Callbac
     Some(give_up(cx, !member.is_stable(), partitions))
 }
 
-/// Returns the call of the listener for partitions that are revoked, or lost.
+/// Returns the listener callback for partitions that are being revoked or have been lost.
 pub(crate) fn give_up(cx: &Context, lost: bool, partitions: Vec<TopicPartition>) -> Callback {
     if !lost {
         return Callback::Revoked(partitions);
@@ -74,7 +74,7 @@ pub(crate) fn give_up(cx: &Context, lost: bool, partitions: Vec<TopicPartition>)
     Callback::Lost(partitions)
 }
 
-/// Takes the partitions away, after the listener was called for them.
+/// Removes revoked or lost partitions once their listener callback has returned.
 pub(crate) fn given_up(cx: &mut Context, member: &dyn Member, callback: Callback) {
     let (Callback::Revoked(partitions) | Callback::Lost(partitions)) = &callback else { return };
     if cx.subscription.is_group_managed() {

@@ -1,4 +1,4 @@
-//! Membership in a classic group, from one member's side: its generation, its heartbeats, and leaving (`AbstractCoordinator`).
+//! The member's side of the classic group protocol: generation, heartbeats and leaving (`AbstractCoordinator`).
 
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use retrial_config::OwnedPartitions;
@@ -21,7 +21,7 @@ enum MemberState {
     Unjoined,
     /// JoinGroup was sent, or is about to be.
     PreparingRebalance,
-    /// JoinGroup was answered, SyncGroup was not.
+    /// JoinGroup has completed; SyncGroup has not.
     CompletingRebalance,
     Stable,
 }
@@ -36,7 +36,7 @@ pub(crate) struct Membership {
     /// True if the next JoinGroup must wait until partitions are revoked.
     needs_join_prepare: bool,
     heartbeat: Heartbeat,
-    /// The error that stopped the heartbeats for good; the next poll returns it.
+    /// The error that stopped heartbeats permanently. The next poll returns it.
     failure: Option<ClientError>,
     leaving: bool,
     /// The membership under which the application got its assignment.
@@ -59,13 +59,13 @@ impl Membership {
         }
     }
 
-    /// Notes that the application gets the assignment of this generation.
+    /// Records that the application has received this generation's assignment.
     pub(crate) fn assigned(&mut self) {
         self.of_assignment = self.generation.clone();
     }
 
-    /// Returns the generation that the member names for the partitions that it has. The subscriptions of kafka-python and
-    /// kafkajs have version 0, which names none. So these members join again with the same bytes.
+    /// Returns the generation to report along with the owned partitions. kafka-python and kafkajs send subscriptions in
+    /// version 0, which has no generation, so their metadata is identical each time they rejoin.
     pub(crate) fn generation_of_owned(&self, cx: &Context) -> GenerationId {
         if matches!(cx.config.library, ClientLibrary::KafkaPython | ClientLibrary::Kafkajs) {
             return Generation::none().id;
@@ -76,7 +76,7 @@ impl Membership {
         }
     }
 
-    /// Returns the group's id as requests have it.
+    /// Returns the group id in its wire type.
     pub(crate) fn group(&self) -> StrBytes {
         text(self.group.as_str())
     }
@@ -111,7 +111,7 @@ impl Membership {
         self.needs_join_prepare = needed;
     }
 
-    /// Notes a poll of the application.
+    /// Restarts the poll timeout, and returns any fatal error from the heartbeats.
     pub(crate) fn polled(&mut self, cx: &Context) -> Result<()> {
         self.heartbeat.polled(cx);
         match self.failure.take() {
@@ -120,18 +120,18 @@ impl Membership {
         }
     }
 
-    /// Notes that the coordinator was found; it knows the member for one more session.
+    /// Restarts the session timeout when a coordinator has been found.
     pub(crate) fn coordinator_found(&mut self, cx: &Context) {
         self.heartbeat.restart_session(cx);
     }
 
-    /// Notes that JoinGroup is sent, and returns its reason.
+    /// Records that JoinGroup is being sent, and returns the reason to include in it.
     pub(crate) fn joining(&mut self) -> String {
         self.state = MemberState::PreparingRebalance;
         self.rejoin.clone().unwrap_or_default()
     }
 
-    /// Takes the member id that the coordinator wants in the next JoinGroup.
+    /// Stores the member id from a MEMBER_ID_REQUIRED response for the next JoinGroup (KIP-394).
     pub(crate) fn member_id_required(&mut self, member: MemberId) {
         self.generation = Generation { member, ..Generation::none() };
         self.request_rejoin("need to re-join with the given member-id");
@@ -149,7 +149,7 @@ impl Membership {
         true
     }
 
-    /// Notes that the group has an assignment; false if this member was removed in the meantime.
+    /// Completes the rebalance after SyncGroup. Returns false if the member has been removed in the meantime.
     pub(crate) fn synced(&mut self) -> bool {
         if self.state != MemberState::CompletingRebalance {
             return false;
@@ -159,7 +159,7 @@ impl Membership {
         true
     }
 
-    /// True if a heartbeat is due or not answered.
+    /// True if a heartbeat is due or in flight.
     pub(crate) fn is_heartbeat_open(&self, cx: &Context) -> bool {
         self.is_stable() && self.heartbeat.is_open(cx.now)
     }
@@ -273,7 +273,7 @@ impl Member for Membership {
         match self.state {
             MemberState::Stable => Ok(self.generation.clone()),
             MemberState::Unjoined => Err(ClientError::CommitFailed),
-            // It leaves the decision to the coordinator (`rd_kafka_cgrp_offsets_commit`).
+            // librdkafka sends the commit anyway and lets the coordinator decide (`rd_kafka_cgrp_offsets_commit`).
             _ if cx.config.library == ClientLibrary::Librdkafka && !self.is_lost() => {
                 Ok(self.generation.clone())
             }
@@ -320,14 +320,14 @@ impl Member for Membership {
         }
         let due = self.heartbeat.due(cx.now);
         match cx.config.library {
-            // Its main thread gives up the partitions (`rd_kafka_cgrp_session_timeout_check`).
+            // librdkafka's main thread treats the assignment as lost (`rd_kafka_cgrp_session_timeout_check`).
             ClientLibrary::Librdkafka if due == MemberAction::NewCoordinator => {
                 cx.events.emit(|| ClientEvent::WentSilent { reason: LeaveReason::SessionTimeout });
                 self.reset_and_rejoin("session timed out", MemberIdFate::Dropped);
                 cx.wake_app();
                 return Instant::FAR_FUTURE;
             }
-            // It has no second thread: its loop sends heartbeats between records and while it waits for some.
+            // kafkajs has no heartbeat thread: its consume loop heartbeats between records and while waiting for them.
             ClientLibrary::Kafkajs if !cx.in_call => return Instant::FAR_FUTURE,
             _ => {}
         }
@@ -350,7 +350,7 @@ impl Member for Membership {
     }
 
     fn leave(&mut self, cx: &mut Context, coordinator: &mut Coordinator, reason: LeaveReason) {
-        // After an outdated commit, the others take care that the coordinator forgets the member.
+        // After a commit with a stale generation, librdkafka and kafkajs still send LeaveGroup; the others do not.
         let leaves = match cx.config.library {
             ClientLibrary::Java | ClientLibrary::KafkaPython => self.state != MemberState::Unjoined,
             ClientLibrary::Librdkafka | ClientLibrary::Kafkajs => true,
@@ -377,7 +377,7 @@ pub(crate) enum MemberIdFate {
     Dropped,
 }
 
-/// Returns the reason as Kafka's client tells it to the coordinator.
+/// Returns the `reason` field of LeaveGroup, worded as in Kafka's client.
 fn words(reason: &LeaveReason) -> &'static str {
     match reason {
         LeaveReason::Closed => "the consumer is being closed",

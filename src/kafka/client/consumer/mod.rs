@@ -1,11 +1,11 @@
-//! The consumer: groups, positions, fetching and commits (`ClassicKafkaConsumer` and its internals).
+//! The consumer: group membership, positions, fetching and commits (`ClassicKafkaConsumer` and its internals).
 //!
-//! [`Consumer`] and one background task share a `Core` under a lock. The core asks the request managers in turn. Each
-//! of them owns its fields, sends requests and handles their responses: `coordinator`, `membership`, `rebalance`,
-//! `commits`, `positions` and `fetcher`. None of them waits. `api` and `questions` make waiting calls of them.
+//! [`Consumer`] and one background task share a `Core` under a lock. The core polls the request managers in turn:
+//! `coordinator`, `membership`, `rebalance`, `commits`, `positions` and `fetcher`. Each owns its state, sends requests
+//! and handles their responses, and none of them blocks. `api` and `questions` build the blocking calls on top.
 //!
-//! With `group.protocol=consumer` (KIP-848), `consumer_member` and `reconciliation` take the place of `membership` and
-//! `rebalance`. `member` has what both protocols share.
+//! With `group.protocol=consumer` (KIP-848), `consumer_member` and `reconciliation` replace `membership` and
+//! `rebalance`. `member` holds what both protocols share.
 
 mod api;
 mod assignor;

@@ -1,5 +1,5 @@
-//! Calls of programs that say themselves which records are done: with librdkafka's `store_offsets()`, and in the loop of
-//! kafkajs, which calls a handler for each record and sends heartbeats and commits between them.
+//! Calls for applications that mark records as processed themselves: librdkafka's `store_offsets()`, and the kafkajs
+//! consume loop, which calls a handler per record and heartbeats and commits in between.
 
 use retrial_config::LateStoredOffsets;
 
@@ -11,8 +11,8 @@ use crate::{
 };
 
 impl Consumer {
-    /// Counts the records before these offsets as done: the next commit covers them. Partitions that are not assigned
-    /// any more are ignored, unless `late-stored-offsets` says otherwise.
+    /// Marks the records before these offsets as processed, so that the next commit covers them. Partitions that are no
+    /// longer assigned are ignored, unless `late-stored-offsets` says otherwise.
     pub fn store_offsets(&mut self, offsets: OffsetsByPartition) {
         let mut core = self.shared.lock();
         for (partition, offset) in offsets {
@@ -23,7 +23,7 @@ impl Consumer {
         }
     }
 
-    /// Moves the positions back to the records that are not done, as kafkajs does after an error.
+    /// Rewinds the positions to the first unprocessed records, as kafkajs does after an error.
     pub fn return_to_stored(&mut self) {
         let cx = &mut self.shared.lock().cx;
         for (partition, offset) in cx.subscription.return_to_consumed() {
@@ -35,11 +35,11 @@ impl Consumer {
         }
     }
 
-    /// Sends a heartbeat if `heartbeat.interval.ms` has passed since the last one, and waits for the answer. For kafkajs,
-    /// which sends none in the background.
+    /// Sends a heartbeat if `heartbeat.interval.ms` has elapsed since the last one, and waits for the response. This is
+    /// for kafkajs, which sends none in the background.
     ///
     /// # Errors
-    /// `RebalanceInProgress` if the member must join again; the next poll does that. `Timeout` without an answer.
+    /// `RebalanceInProgress` if the member must rejoin, which the next poll does. `Timeout` if no response arrives.
     pub async fn heartbeat(&mut self) -> Result<()> {
         let deadline = self.api_deadline();
         let answered = self.until(deadline, "sending a heartbeat", |core| {
@@ -55,8 +55,8 @@ impl Consumer {
         answered.await
     }
 
-    /// Commits the records that are done, if kafkajs does so within a batch: after `autoCommitInterval` or
-    /// `autoCommitThreshold`.
+    /// Commits the processed records if kafkajs would do so in the middle of a batch, because of `autoCommitInterval`
+    /// or `autoCommitThreshold`.
     ///
     /// # Errors
     /// As [`Consumer::commit_sync`].
@@ -65,7 +65,7 @@ impl Consumer {
         if is_due { self.auto_commit().await } else { Ok(()) }
     }
 
-    /// Commits the records that are done, with auto-commit, as kafkajs does after each batch.
+    /// Commits the processed records if auto-commit is on, as kafkajs does after each batch.
     ///
     /// # Errors
     /// As [`Consumer::commit_sync`].

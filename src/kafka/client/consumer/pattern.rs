@@ -1,8 +1,8 @@
 //! Subscriptions by regular expression.
 //!
-//! A member of a classic group asks for the metadata of all topics, and subscribes to those that match
-//! (`ConsumerCoordinator.updatePatternSubscription`). So it finds a new topic within `metadata.max.age.ms`. kafkajs looks
-//! only once, when it subscribes. A member of KIP-848 sends the expression to its coordinator, which finds the topics.
+//! A classic member requests metadata for all topics and subscribes to those that match
+//! (`ConsumerCoordinator.updatePatternSubscription`), so it discovers a new topic within `metadata.max.age.ms`. kafkajs
+//! matches only once, when it subscribes. A KIP-848 member sends the expression to its coordinator, which resolves it.
 
 use retrial_types::Pattern;
 
@@ -16,9 +16,9 @@ use crate::{
 pub(crate) struct TopicPattern {
     pub(crate) text: StrBytes,
     pattern: Pattern,
-    /// The version of the metadata in which the member looked last.
+    /// The metadata version against which the pattern was last matched.
     matched_in: Option<u64>,
-    /// The version of the metadata that the member knew when it began to join.
+    /// The metadata version when the member started to join.
     joins_after: Option<u64>,
 }
 
@@ -31,8 +31,8 @@ impl TopicPattern {
         Ok(TopicPattern { text: text(expression), pattern, matched_in: None, joins_after: None })
     }
 
-    /// Returns the topics that match, if the member looks in this metadata and has not done so yet. Kafka's own topics
-    /// are left out (`exclude.internal.topics`).
+    /// Returns the matching topics, or `None` if there is no new metadata to match. Internal topics are excluded
+    /// (`exclude.internal.topics`).
     pub(crate) fn look(
         &mut self,
         metadata: &Metadata,
@@ -51,8 +51,8 @@ impl TopicPattern {
         Some(names.cloned().collect())
     }
 
-    /// True if the metadata is fresh enough for a JoinGroup; otherwise it asks for newer. A member that joined with old
-    /// topics would cause a second rebalance.
+    /// True if the metadata is fresh enough for a JoinGroup; otherwise requests a refresh. Joining with a stale topic
+    /// list would cause a second rebalance.
     pub(crate) fn may_join(&mut self, metadata: &mut Metadata) -> bool {
         let Some(after) = self.joins_after else {
             self.joins_after = Some(metadata.version());

@@ -3,7 +3,7 @@
 use retrial_events::OffsetReach;
 use retrial_types::{LeaderEpoch, Offset, SortedMap, TopicPartition};
 
-/// The place of the next record to read, as a consumer keeps and commits it.
+/// The offset of the next record to read, with the leader epoch used to detect truncation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Position {
     pub(crate) offset: Offset,
@@ -20,14 +20,14 @@ impl From<Offset> for Position {
 }
 
 impl Position {
-    /// Returns a position from a response; `None` if there is none. Unknown numbers are -1.
+    /// Converts the fields of a response, in which -1 means absent.
     pub(crate) fn read(offset: i64, epoch: i32) -> Option<Self> {
         let epoch = (epoch >= 0).then_some(LeaderEpoch(epoch));
         (offset >= 0).then_some(Position { offset: Offset(offset), epoch })
     }
 
-    /// True if this position is after the other. The epochs decide if both are known, because offsets repeat after a
-    /// truncation (`rd_kafka_fetch_pos_cmp`).
+    /// True if this position is after the other. Epochs take precedence if both are known, because offsets are reused
+    /// after a truncation (`rd_kafka_fetch_pos_cmp`).
     pub(crate) fn is_after(self, other: Option<Position>) -> bool {
         let Some(other) = other else { return true };
         match (self.epoch, other.epoch) {

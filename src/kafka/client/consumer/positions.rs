@@ -1,5 +1,5 @@
-//! The position of each partition: the committed offset, or else the reset policy (`OffsetsRequestManager`, and the
-//! part of `CommitRequestManager` that fetches committed offsets).
+//! Initialises each partition's position from its committed offset, or else from `auto.offset.reset`
+//! (`OffsetsRequestManager`, and the part of `CommitRequestManager` that fetches committed offsets).
 
 use kafka_protocol::messages::{
     list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
@@ -38,7 +38,7 @@ impl ResetStrategy {
     }
 }
 
-/// The partitions that need their committed offsets, in one assignment.
+/// What an OffsetFetch was sent for: the partitions, and the id of the assignment that they belonged to.
 #[derive(PartialEq, Eq)]
 struct Question {
     partitions: Vec<TopicPartition>,
@@ -48,7 +48,7 @@ struct Question {
 /// Finds the positions of newly assigned partitions.
 #[derive(Default)]
 pub(crate) struct Positions {
-    /// The request for committed offsets that is on the way.
+    /// The OffsetFetch in flight.
     asked: Option<(oneshot::Receiver<KnownPositions>, Question)>,
     retry_at: Instant,
     failures: u32,
@@ -57,8 +57,8 @@ pub(crate) struct Positions {
 }
 
 impl Positions {
-    /// Works towards a position for every assigned partition (`updateFetchPositions`). Returns false while committed
-    /// offsets are on the way; then the consumer sends no fetches.
+    /// Makes progress towards a position for every assigned partition (`updateFetchPositions`). Returns false while
+    /// committed offsets are being fetched, during which the consumer sends no fetches.
     pub(crate) fn poll(
         &mut self,
         cx: &mut Context,
@@ -93,12 +93,12 @@ impl Positions {
         Ok(true)
     }
 
-    /// Returns when a waiting poll has something to ask.
+    /// Returns when a blocked poll must wake up to retry a request.
     pub(crate) fn deadlines(&self, cx: &Context) -> [Instant; 2] {
         [self.retry_at, cx.subscription.next_retry(cx.now)]
     }
 
-    /// Fetches committed offsets and applies them. Returns false while the response is on the way.
+    /// Fetches committed offsets and applies them. Returns false until the response has arrived.
     fn restore_committed(
         &mut self,
         cx: &mut Context,
@@ -109,8 +109,8 @@ impl Positions {
             return Ok(true);
         }
         let wanted = Question { partitions, assignment: cx.subscription.assignments() };
-        // A response for another assignment is dropped, also if that had the same partitions: another member may have
-        // committed in between (`PendingCommittedOffsetRequest.sameRequest`).
+        // A response for an earlier assignment is discarded, even if it had the same partitions: another member may
+        // have committed in between (`PendingCommittedOffsetRequest.sameRequest`).
         if let Some((mut response, asked)) = self.asked.take()
             && asked == wanted
         {
@@ -184,8 +184,8 @@ impl Positions {
     }
 }
 
-/// True if a request for committed offsets is repeated after this error. librdkafka leaves it to its next heartbeat to
-/// find that the member is unknown.
+/// True if OffsetFetch is retried after this error. librdkafka also retries UNKNOWN_MEMBER_ID, and leaves it to the
+/// next heartbeat to handle.
 pub(crate) fn is_fetched_again(cx: &Context, error: &ClientError) -> bool {
     let is_unknown = *error == ClientError::Broker(ResponseError::UnknownMemberId);
     error.is_retriable()
@@ -306,10 +306,11 @@ fn list_offsets_request<'a>(
         .with_topics(topics.collect())
 }
 
-/// A response that is on its way, and the partitions that it is about.
+/// A pending ListOffsets response, and the partitions that it covers.
 type AwaitedOffsets = (oneshot::Receiver<KnownPositions>, Vec<TopicPartition>);
 
-/// Sends the application's ListOffsets to the leaders that are ready. Also returns the partitions of the others.
+/// Sends the application's ListOffsets to every leader that is ready. Also returns the partitions for which nothing
+/// could be sent.
 pub(crate) fn ask_offsets(
     cx: &mut Context,
     partitions: &[TopicPartition],

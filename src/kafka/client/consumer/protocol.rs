@@ -1,4 +1,4 @@
-//! The messages of group members inside JoinGroup and SyncGroup (`ConsumerProtocol`).
+//! The subscriptions and assignments embedded in JoinGroup and SyncGroup (`ConsumerProtocol`).
 
 use bytes::{Buf, BufMut, BytesMut};
 use kafka_protocol::messages::{
@@ -24,12 +24,12 @@ pub(crate) struct MemberSubscription {
     pub(crate) owned: Vec<TopicPartition>,
     /// The generation in which the member owned them.
     pub(crate) generation: GenerationId,
-    /// The data of the member's assignor.
+    /// Opaque data for the assignor.
     pub(crate) user_data: Option<Bytes>,
 }
 
 impl MemberSubscription {
-    /// Takes the previous assignment from the data of the assignor `sticky`. A member with other data has none.
+    /// Takes the owned partitions from the `sticky` assignor's user data. Missing or malformed data means none.
     pub(crate) fn with_sticky_data(self) -> Self {
         let previous = self.user_data.clone().and_then(decode_sticky);
         let (owned, generation) = previous.unwrap_or((Vec::new(), GenerationId(-1)));
@@ -79,7 +79,7 @@ pub(crate) fn decode_subscription(
     })
 }
 
-/// Returns the data of the assignor `sticky`: a member's previous assignment (`STICKY_ASSIGNOR_USER_DATA_V1`).
+/// Encodes the `sticky` assignor's user data: the member's previous assignment (`STICKY_ASSIGNOR_USER_DATA_V1`).
 pub(crate) fn encode_sticky(partitions: &[TopicPartition], generation: GenerationId) -> Bytes {
     let topics = numbers_by_topic(partitions);
     let mut bytes = BytesMut::new();

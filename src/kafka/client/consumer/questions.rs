@@ -1,4 +1,4 @@
-//! The consumer's calls about offsets: committed offsets, ends of logs, positions, seeking and pausing.
+//! The consumer's offset API: committed offsets, log start and end offsets, positions, seeking and pausing.
 
 use super::{
     api::Consumer,
@@ -13,6 +13,9 @@ use crate::{
 
 impl Consumer {
     /// Returns the committed offsets of these partitions; `None` for a partition without one.
+    ///
+    /// # Errors
+    /// `InvalidGroupId` without `group.id`; `Timeout`; `Wakeup`; or a non-retriable error from the coordinator.
     pub async fn committed(
         &mut self,
         partitions: &[TopicPartition],
@@ -43,7 +46,7 @@ impl Consumer {
         }
     }
 
-    /// Returns the first offsets of the logs.
+    /// Returns the log start offsets.
     pub async fn beginning_offsets(
         &mut self,
         partitions: &[TopicPartition],
@@ -51,8 +54,7 @@ impl Consumer {
         self.list_offsets(partitions, EARLIEST).await
     }
 
-    /// Returns the offsets after the last record that can be read. With `read_committed`, records from the first open
-    /// transaction on cannot.
+    /// Returns the high watermarks or, with `read_committed`, the last stable offsets.
     pub async fn end_offsets(
         &mut self,
         partitions: &[TopicPartition],
@@ -60,8 +62,8 @@ impl Consumer {
         self.list_offsets(partitions, LATEST).await
     }
 
-    /// Returns the offset of the first record of each partition whose timestamp is not before `since`. A partition without
-    /// one is not in the result.
+    /// Returns, per partition, the offset of the first record whose timestamp is at or after `since`. Partitions
+    /// without such a record are omitted.
     pub async fn offsets_for_time(
         &mut self,
         partitions: &[TopicPartition],
@@ -102,7 +104,10 @@ impl Consumer {
         Ok(found)
     }
 
-    /// Returns the offset of the next record that a poll returns from the partition; finds it first if needed.
+    /// Returns the offset of the next record that a poll will return from the partition, looking it up if necessary.
+    ///
+    /// # Errors
+    /// `IllegalState` if the partition is not assigned; otherwise as [`Consumer::poll`], or `Timeout`.
     pub async fn position(&mut self, partition: &TopicPartition) -> Result<Offset> {
         if !self.shared.lock().cx.subscription.is_assigned(partition) {
             return Err(ClientError::IllegalState(
@@ -120,7 +125,10 @@ impl Consumer {
         position.await
     }
 
-    /// Moves the position to `offset`. The committed offset does not change until a commit.
+    /// Moves the position to `offset`. The committed offset does not change until the next commit.
+    ///
+    /// # Errors
+    /// `IllegalArgument` for a negative offset; `IllegalState` if the partition is not assigned.
     pub fn seek(&mut self, partition: &TopicPartition, offset: Offset) -> Result<()> {
         if offset.0 < 0 {
             return Err(ClientError::IllegalArgument(
@@ -130,14 +138,12 @@ impl Consumer {
         self.shared.lock().cx.subscription.seek(partition, offset)
     }
 
-    /// Moves the position to the first record; the next poll finds its offset. Without partitions it affects all that
-    /// are assigned.
+    /// Seeks to the log start offset, which the next poll looks up. An empty slice means all assigned partitions.
     pub fn seek_to_beginning(&mut self, partitions: &[TopicPartition]) -> Result<()> {
         self.request_resets(partitions, ResetStrategy::Earliest)
     }
 
-    /// Moves the position after the last record; the next poll finds its offset. Without partitions it affects all that
-    /// are assigned.
+    /// Seeks to the end of the log, which the next poll looks up. An empty slice means all assigned partitions.
     pub fn seek_to_end(&mut self, partitions: &[TopicPartition]) -> Result<()> {
         self.request_resets(partitions, ResetStrategy::Latest)
     }
@@ -162,13 +168,13 @@ impl Consumer {
         partitions.iter().try_for_each(|partition| core.cx.subscription.pause(partition))
     }
 
-    /// Lets polls return records of paused partitions again.
+    /// Resumes fetching from paused partitions.
     pub fn resume(&mut self, partitions: &[TopicPartition]) -> Result<()> {
         let mut core = self.shared.lock();
         partitions.iter().try_for_each(|partition| core.cx.subscription.resume(partition))
     }
 
-    /// Returns the assigned partitions of which polls return no records for now.
+    /// Returns the paused partitions.
     pub fn paused(&self) -> Vec<TopicPartition> {
         self.shared.lock().cx.subscription.paused()
     }
@@ -178,8 +184,8 @@ impl Consumer {
         self.shared.lock().cx.subscription.assignment()
     }
 
-    /// Returns the number of offsets between the position and the last known end, which is that of
-    /// [`Consumer::end_offsets`].
+    /// Returns the distance, in offsets, from the position to the last known end offset (as in
+    /// [`Consumer::end_offsets`]).
     pub fn lag(&self, partition: &TopicPartition) -> Option<i64> {
         self.shared.lock().cx.subscription.lag(partition)
     }

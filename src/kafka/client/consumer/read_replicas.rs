@@ -3,19 +3,19 @@
 
 use crate::{network::Metadata, prelude::*};
 
-/// The answer to where a partition is read.
+/// The replica to fetch a partition from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ReadFrom {
     Leader,
     Replica(BrokerId),
-    /// The leader, because the metadata does not have the chosen broker. It may have started again since.
+    /// The leader, because the preferred replica is missing from the metadata, which may be stale.
     LeaderWithOldMetadata,
 }
 
-/// The replicas that leaders chose for this consumer.
+/// The preferred read replicas that leaders have returned.
 #[derive(Default)]
 pub(crate) struct ReadReplicas {
-    /// Each choice with its end; after that the consumer asks the leader again.
+    /// Each preferred replica and its expiry, after which the consumer fetches from the leader again.
     chosen: SortedMap<TopicPartition, (BrokerId, Instant)>,
 }
 
@@ -24,12 +24,12 @@ impl ReadReplicas {
         self.chosen.insert(partition, (replica, until));
     }
 
-    /// Goes back to the leader. Returns true if another replica was chosen.
+    /// Reverts to the leader. Returns true if there was a preferred replica.
     pub(crate) fn forget(&mut self, partition: &TopicPartition) -> bool {
         self.chosen.remove(partition).is_some()
     }
 
-    /// Returns the chosen replica, while the choice is valid and the broker is in the metadata (`selectReadReplica`).
+    /// Returns the preferred replica, unless it has expired or is missing from the metadata (`selectReadReplica`).
     pub(crate) fn replica(
         &mut self,
         partition: &TopicPartition,

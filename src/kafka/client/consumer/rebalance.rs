@@ -1,8 +1,8 @@
 //! Joining a group and rejoining it (`ConsumerCoordinator.onJoinPrepare` .. `onJoinComplete`). The steps are: revoke
-//! partitions, JoinGroup, assign if this member is the leader, SyncGroup, take over the assignment.
+//! partitions, JoinGroup, assign if this member is the leader, SyncGroup, apply the assignment.
 //!
 //! The eager protocol revokes all partitions in the first step. With the cooperative one (KIP-429) a member keeps them.
-//! It revokes those that the assignment takes away in the last step, and then joins again.
+//! In the last step it revokes only those that it has lost, and then rejoins.
 //!
 //! These steps advance only inside the application's `poll`.
 
@@ -35,7 +35,7 @@ const JOIN_TIMEOUT_LAPSE: Duration = Duration::from_secs(5);
 enum JoinPhase {
     None,
     JoinSent,
-    /// Kept until the application polls.
+    /// The response is buffered until the application polls.
     JoinAnswered(Generation, Answer),
     /// This member is the group's leader and waits for metadata of all the group's topics, newer than this version.
     Assigning {
@@ -53,12 +53,12 @@ pub(crate) struct Rebalance {
     retry_at: Instant,
     /// The topics of the last JoinGroup.
     joined_subscription: Option<SortedSet<TopicName>>,
-    /// The same for librdkafka, which joins again if one of them changes.
+    /// The topics and partition counts with which librdkafka last joined. It rejoins if they change.
     joined_topics: Option<KnownTopics>,
     search: Search,
     /// The partition counts of the last assignment, if this member is the leader.
     assignment_snapshot: Option<SortedMap<TopicName, i32>>,
-    /// The last assignment with its generation, which the assignor `sticky` remembers.
+    /// The previous assignment and its generation, for the `sticky` assignor's user data.
     previous: Option<(Vec<TopicPartition>, GenerationId)>,
 }
 
@@ -76,7 +76,7 @@ impl Rebalance {
         }
     }
 
-    /// Forgets the rebalance in progress, because the application has unsubscribed.
+    /// Abandons any rebalance in progress, because the application has unsubscribed.
     pub(crate) fn unsubscribe(&mut self) {
         self.phase = JoinPhase::None;
         self.joined_subscription = None;
@@ -84,7 +84,7 @@ impl Rebalance {
         self.assignment_snapshot = None;
     }
 
-    /// Returns when a waiting poll tries to join again.
+    /// Returns when a blocked poll must retry the join.
     pub(crate) fn retries_at(&self) -> [Instant; 2] {
         [self.retry_at, self.search.next_at()]
     }
@@ -121,7 +121,7 @@ impl Rebalance {
             self.search.tell_missing(cx);
         }
         while self.is_needed_or_pending(cx, membership) {
-            // librdkafka gives up lost partitions without a coordinator.
+            // librdkafka reports lost partitions even without a coordinator.
             if is_librdkafka
                 && membership.is_lost()
                 && membership.needs_join_prepare()
@@ -184,7 +184,7 @@ impl Rebalance {
         Ok(JoinStep::Settled)
     }
 
-    /// True while a member with a regular expression waits for the metadata with which it joins.
+    /// True while a member with a pattern subscription waits for fresh metadata before joining.
     fn awaits_topics(&self, cx: &mut Context) -> bool {
         let Some(pattern) = &mut cx.subscription.pattern else { return false };
         if self.search.next_at() > cx.now {
@@ -233,7 +233,7 @@ impl Rebalance {
         });
     }
 
-    /// Keeps the response to JoinGroup until the application polls.
+    /// Buffers the JoinGroup response until the application polls.
     pub(crate) fn handle_join(&mut self, sent: Generation, answer: Answer) {
         if matches!(self.phase, JoinPhase::JoinSent) {
             self.phase = JoinPhase::JoinAnswered(sent, answer);
@@ -332,7 +332,7 @@ impl Rebalance {
         });
     }
 
-    /// Takes over the assignment, unless the membership was lost between the response and this poll.
+    /// Applies the assignment, unless the membership was lost between the response and this poll.
     fn complete(
         &mut self,
         cx: &mut Context,
@@ -360,7 +360,7 @@ impl Rebalance {
         if !revoked.is_empty() {
             reached!("consumer: revokes partitions in a cooperative rebalance, and joins again");
             membership.request_rejoin("need to revoke partitions and re-join");
-            // The next poll takes over the rest.
+            // Once the callback has run, the next step applies the rest of the assignment.
             self.phase = JoinPhase::Done(Ok(assignment));
             return Ok(Some(Callback::Revoked(revoked)));
         }
@@ -405,7 +405,7 @@ impl Rebalance {
     }
 }
 
-/// Returns the call of the listener for the partitions to revoke, if there are any.
+/// Returns the listener callback for the partitions to revoke before joining, if there are any.
 fn prepare(cx: &mut Context, membership: &mut Membership) -> Option<Callback> {
     membership.set_needs_join_prepare(false);
     cx.subscription.set_group_topics(SortedSet::new());
@@ -419,7 +419,7 @@ fn prepare(cx: &mut Context, membership: &mut Membership) -> Option<Callback> {
     Some(give_up(cx, membership.is_lost(), partitions))
 }
 
-/// Applies the coordinator's error to a JoinGroup, and returns it.
+/// Handles an error in a JoinGroup response, and returns it.
 fn refused(
     cx: &Context,
     membership: &mut Membership,

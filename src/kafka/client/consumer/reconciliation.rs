@@ -1,8 +1,8 @@
-//! The way of a member of KIP-848 from the partitions that it has to those that its coordinator has assigned
+//! Reconciles a KIP-848 member's current partitions with the target assignment from its coordinator
 //! (`AbstractMembershipManager.maybeReconcile`).
 //!
-//! The steps are: stop the partitions that go, commit, revoke them, take the new ones, acknowledge. All other partitions
-//! are read meanwhile. The steps advance only inside the application's `poll`.
+//! The steps are: stop fetching the partitions to revoke, commit, revoke them, add the new ones, acknowledge. All other
+//! partitions are consumed throughout. The steps advance only inside the application's `poll`.
 
 use kafka_protocol::messages::{
     consumer_group_heartbeat_request::TopicPartitions,
@@ -13,22 +13,22 @@ use uuid::Uuid;
 use super::{context::Context, member::Callback};
 use crate::prelude::*;
 
-/// Partitions as heartbeats name them: by the id of their topic.
+/// Partitions by topic id, as in heartbeats.
 type PartitionsById = SortedMap<Uuid, SortedSet<i32>>;
 
 #[derive(Default)]
 pub(crate) struct Reconciliation {
-    /// The coordinator's last assignment.
+    /// The latest assignment from the coordinator.
     target: PartitionsById,
-    /// True until the member has taken over the target, as far as it knows its topics.
+    /// True until the member has applied the part of the target whose topic names it knows.
     is_target_new: bool,
-    /// The part of a target that the member has taken over.
+    /// The assignment that the member has applied.
     owned: PartitionsById,
-    /// True until a heartbeat has told `owned` to the coordinator.
+    /// True until a heartbeat has reported `owned` to the coordinator.
     must_acknowledge: bool,
-    /// The names of assigned topics. They stay when the metadata of a deleted topic is gone.
+    /// A cache of the assigned topics' names, which outlives the metadata of a deleted topic.
     names: SortedMap<Uuid, TopicName>,
-    /// The partitions that are stopped, and wait for the commit.
+    /// Partitions that are no longer fetched, and will be revoked after the commit.
     revoking: Vec<TopicPartition>,
     /// The member epoch in which the application got its assignment.
     epoch: Option<GenerationId>,
@@ -57,12 +57,12 @@ impl Reconciliation {
         topics.collect()
     }
 
-    /// True if the member has the target, and the application knows of this epoch.
+    /// True if the target has been applied and this epoch has been reported.
     pub(crate) fn is_done(&self, epoch: GenerationId) -> bool {
         !self.is_target_new && self.owned == self.target && self.epoch == Some(epoch)
     }
 
-    /// Stops the partitions that the target lacks. Returns true while stopped partitions wait for their revocation.
+    /// Stops fetching partitions that are not in the target. Returns true while any await revocation.
     pub(crate) fn stop_revoked(&mut self, cx: &mut Context) -> bool {
         if self.revoking.is_empty() {
             let kept = self.resolve(cx);
@@ -73,12 +73,12 @@ impl Reconciliation {
         !self.revoking.is_empty()
     }
 
-    /// Returns the call of the listener for the stopped partitions.
+    /// Returns the listener callback for the partitions being revoked.
     pub(crate) fn revoke(&mut self) -> Callback {
         Callback::Revoked(std::mem::take(&mut self.revoking))
     }
 
-    /// Takes over the target, when nothing is left to revoke. Returns the call of the listener if the assignment is new.
+    /// Applies the target once nothing is left to revoke. Returns the listener callback if the assignment has changed.
     pub(crate) fn assign(&mut self, cx: &mut Context, epoch: GenerationId) -> Option<Callback> {
         let partitions = self.resolve(cx);
         let mut added = partitions.clone();
@@ -98,7 +98,7 @@ impl Reconciliation {
         is_new.then_some(Callback::Assigned(added))
     }
 
-    /// Returns the partitions of the target whose topics are known, sorted. It asks for the metadata of the others.
+    /// Returns the target's partitions whose topic names are known, sorted, and requests metadata for the others.
     fn resolve(&mut self, cx: &mut Context) -> Vec<TopicPartition> {
         self.names.retain(|id, _| self.target.contains_key(id));
         let mut partitions = Vec::new();

@@ -30,12 +30,12 @@ impl ConsumerRecord {
     }
 }
 
-/// Records of one partition, in offset order. Offsets may skip batches and records that are not for applications.
+/// Records of one partition, in offset order. Offsets have gaps where control batches or aborted records were skipped.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PartitionRecords {
     pub partition: TopicPartition,
     pub records: Vec<ConsumerRecord>,
-    /// The position after these records, which a commit of them commits.
+    /// The position after these records, which is what a commit would send.
     pub(crate) next: Position,
 }
 

@@ -1,4 +1,4 @@
-//! The requests of a consumer, each with the data that its answer needs.
+//! The consumer's requests, each with the context needed to handle its response.
 
 use retrial_events::CommitKind;
 use tokio::sync::oneshot;
@@ -13,11 +13,11 @@ use crate::{error::Result, prelude::*};
 /// A request in flight.
 pub(crate) enum Request {
     Fetch(BrokerId, FetchPlan),
-    /// Resets of positions.
+    /// ListOffsets, to reset positions.
     Reset(Vec<(TopicPartition, ResetStrategy)>),
-    /// Validations of positions.
+    /// OffsetForLeaderEpoch, to validate positions.
     Validate(Vec<Validation>),
-    /// The application asked for offsets.
+    /// ListOffsets on behalf of the application.
     ListOffsets(oneshot::Sender<KnownPositions>, Vec<TopicPartition>),
     FindCoordinator,
     Join(Generation),
@@ -26,14 +26,14 @@ pub(crate) enum Request {
     Leave,
     ConsumerHeartbeat,
     Commit(Commit, Generation),
-    /// Committed offsets, for newly assigned partitions or for the application.
+    /// OffsetFetch, for newly assigned partitions or on behalf of the application.
     Committed(oneshot::Sender<KnownPositions>),
 }
 
 /// The partitions and offsets of one Fetch request.
 pub(crate) type FetchPlan = Vec<(TopicPartition, Offset, LeaderEpoch)>;
 
-/// A position, and the epoch of the leader that is asked about it.
+/// A position to validate, and the current leader epoch.
 pub(crate) type Validation = (TopicPartition, Position, LeaderEpoch);
 
 /// Positions by partition; `None` for a partition without one.
@@ -69,7 +69,7 @@ pub(crate) enum CommitCause {
     Close,
 }
 
-/// True if the commit goes on when its caller drops the outcome.
+/// Whether the caller waits for a commit. An unsent `Sync` commit is cancelled if its caller stops waiting.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum CommitMode {
     /// The caller waits, and commits again after a retriable error.
@@ -77,7 +77,7 @@ pub(crate) enum CommitMode {
     Async,
 }
 
-/// A commit without an outcome.
+/// A commit that has not completed yet.
 pub(crate) struct Commit {
     pub(crate) positions: PositionsByPartition,
     pub(crate) cause: CommitCause,

@@ -1,16 +1,16 @@
-//! The assignors `sticky` and `cooperative-sticky` (`AbstractStickyAssignor`). Members keep as many of their partitions as
-//! a balanced assignment allows.
+//! The `sticky` and `cooperative-sticky` assignors (`AbstractStickyAssignor`). Members keep as many of their partitions
+//! as a balanced assignment allows.
 //!
-//! With `cooperative-sticky` a partition that moves is first in no member's share. Its owner sees that, gives it up and
-//! joins again, and the next assignment has it (KIP-429).
+//! With `cooperative-sticky`, a partition that moves is at first assigned to no member. Its owner then revokes it and
+//! rejoins, and the second rebalance assigns it to the new owner (KIP-429).
 
 use super::protocol::{Assignment, MemberSubscription};
 use crate::prelude::*;
 
-/// The owner of each partition that members claim; `None` if two of them have the same right to it.
+/// The owner of each claimed partition; `None` if two members of the same generation claim it.
 type Owners<'m> = SortedMap<&'m TopicPartition, Option<&'m MemberId>>;
 
-/// Fills the empty shares of the members, without the partitions that other members still have.
+/// Computes a cooperative assignment, which withholds partitions that another member still owns.
 pub(crate) fn assign(
     members: &[MemberSubscription],
     partitions: &SortedMap<TopicName, i32>,
@@ -25,7 +25,7 @@ pub(crate) fn assign(
     }
 }
 
-/// Fills the empty shares of the members with all partitions. Returns the previous owners.
+/// Computes an eager assignment of all partitions. Returns their previous owners.
 pub(crate) fn assign_at_once<'m>(
     members: &'m [MemberSubscription],
     partitions: &SortedMap<TopicName, i32>,
@@ -53,8 +53,7 @@ pub(crate) fn assign_at_once<'m>(
     owners
 }
 
-/// Returns the owner of each partition that members claim. The newest generation is right; if two members of it claim a
-/// partition, both have to give it up.
+/// Resolves the members' claims. The highest generation wins; on a tie, both members must revoke the partition.
 fn owners<'m>(members: &'m [MemberSubscription], all: &SortedSet<TopicPartition>) -> Owners<'m> {
     let mut claims: SortedMap<&TopicPartition, (GenerationId, Option<&MemberId>)> =
         SortedMap::new();
@@ -75,7 +74,7 @@ fn owners<'m>(members: &'m [MemberSubscription], all: &SortedSet<TopicPartition>
 /// of partitions differ by at most one.
 fn fill(all: SortedSet<TopicPartition>, shares: &mut Assignment) {
     let Some(least) = all.len().checked_div(shares.len()) else { return };
-    // So many members get one more.
+    // The number of members that get one extra partition.
     let larger = all.len() % shares.len();
     let most = least + larger.min(1);
     let mut large = 0;
@@ -180,7 +179,7 @@ mod tests {
         TopicPartition::new(topic, number.parse().unwrap())
     }
 
-    /// Reads `a: t-0 t-1; b:`.
+    /// Parses an assignment such as `a: t-0 t-1; b:`.
     fn shares(text: &str) -> Assignment {
         let share = |part: &str| {
             let (member, owned) = part.split_once(':').unwrap();

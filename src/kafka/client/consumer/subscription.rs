@@ -30,13 +30,13 @@ pub(crate) enum Mode {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Fetching {
-    /// The committed offset is requested.
+    /// Waiting for the committed offset.
     Initializing,
     AwaitReset {
         strategy: ResetStrategy,
         retry_at: Instant,
     },
-    /// The leader is asked whether its log still holds the records before the position.
+    /// Waiting for the leader to confirm that its log has not been truncated below the position.
     AwaitValidation {
         position: Position,
         retry_at: Instant,
@@ -52,7 +52,7 @@ struct Assigned {
     leader_epoch: Option<LeaderEpoch>,
     /// The position that a commit covers. `None` until the position is known.
     consumed: Option<Position>,
-    /// The latest position that was committed or set. librdkafka commits only what is after it.
+    /// The highest position that has been committed or set. librdkafka only commits positions past it.
     settled: Option<Position>,
     paused: bool,
     /// True while a rebalance revokes the partition: polls return no more of its records.
@@ -168,7 +168,7 @@ impl Subscription {
         Ok(())
     }
 
-    /// Returns how often the partitions were replaced (`assignmentId`).
+    /// Returns a counter that increases with each new assignment (`assignmentId`).
     pub(crate) fn assignments(&self) -> u64 {
         self.assignments
     }
@@ -234,7 +234,8 @@ impl Subscription {
         Ok(())
     }
 
-    /// Sets the position to the committed one. Only the Java client validates it first. kafka-python forgets its epoch.
+    /// Sets the position to the committed one. Only the Java client validates it first. kafka-python and kafkajs drop
+    /// its epoch.
     pub(crate) fn restore(
         &mut self,
         partition: &TopicPartition,
@@ -253,8 +254,8 @@ impl Subscription {
         }
     }
 
-    /// Looks for new leaders (`validatePositionsOnMetadataChange`). They may lack records that the consumer has read, so
-    /// its positions must be validated. A position without an epoch cannot be.
+    /// Marks positions for validation if their leader has changed, because the new leader may lack records that the
+    /// consumer has read (`validatePositionsOnMetadataChange`). A position without an epoch cannot be validated.
     pub(crate) fn follow_leaders(&mut self, metadata: &Metadata) {
         for (partition, state) in self.assigned.iter_mut() {
             let known = metadata.partition(partition).filter(|known| known.leader.is_some());
@@ -272,7 +273,7 @@ impl Subscription {
         }
     }
 
-    /// Returns the positions to validate whose last request is answered or overdue.
+    /// Returns the positions to validate that have no request in flight and are not backing off.
     pub(crate) fn due_validations(&self, now: Instant) -> PositionsByPartition {
         let due = self.assigned.iter().filter_map(|(partition, state)| match state.fetching {
             Fetching::AwaitValidation { position, retry_at } if retry_at <= now => {
@@ -283,7 +284,7 @@ impl Subscription {
         due.collect()
     }
 
-    /// Notes that the leader of this epoch is asked about the position.
+    /// Records that a validation request has been sent to the leader of this epoch.
     pub(crate) fn begin_validation(
         &mut self,
         partition: &TopicPartition,
@@ -296,7 +297,7 @@ impl Subscription {
         self.set_retry(partition, until);
     }
 
-    /// True if the position still waits for the answer of this leader.
+    /// True if a response for this position and leader epoch is still relevant.
     pub(crate) fn awaits_validation(
         &self,
         partition: &TopicPartition,
@@ -309,7 +310,7 @@ impl Subscription {
         })
     }
 
-    /// Ends a validation: the consumer reads on from its position.
+    /// Completes a validation that found no truncation.
     pub(crate) fn complete_validation(&mut self, partition: &TopicPartition) {
         if let Some(state) = self.assigned.get_mut(partition)
             && let Fetching::AwaitValidation { position, .. } = state.fetching
@@ -318,7 +319,7 @@ impl Subscription {
         }
     }
 
-    /// Ends a validation that found a truncation: the consumer reads on from where the log diverges.
+    /// Completes a validation that found a truncation, by rewinding to the point of divergence.
     pub(crate) fn go_back(&mut self, partition: &TopicPartition, to: Position) {
         if let Some(state) = self.assigned.get_mut(partition) {
             state.set_position(to);
@@ -337,7 +338,7 @@ impl Subscription {
         Ok(())
     }
 
-    /// Applies the result of a reset. It is ignored if the partition was revoked or sought in the meantime.
+    /// Applies the result of a reset, unless a revocation or a seek has superseded it.
     pub(crate) fn reset_to(
         &mut self,
         partition: &TopicPartition,
@@ -363,7 +364,7 @@ impl Subscription {
         })
     }
 
-    /// Returns the partitions to reset whose last request is answered or overdue.
+    /// Returns the partitions to reset that have no request in flight and are not backing off.
     pub(crate) fn due_resets(&self, now: Instant) -> Vec<(TopicPartition, ResetStrategy)> {
         let due = self.resets().filter(|(.., at)| *at <= now);
         due.map(|(partition, strategy, _)| (partition.clone(), strategy)).collect()
@@ -455,7 +456,8 @@ impl Subscription {
         }
     }
 
-    /// Keeps a stored offset until its partition comes back. The next one of an assigned partition replaces it.
+    /// Keeps an offset stored for a revoked partition until it is reassigned. Storing an offset while the partition is
+    /// assigned discards the kept one.
     pub(crate) fn keep_if_revoked(&mut self, partition: TopicPartition, position: Position) {
         if self.is_assigned(&partition) {
             self.stored_late.remove(&partition);
@@ -464,8 +466,8 @@ impl Subscription {
         }
     }
 
-    /// Returns the positions that a commit without explicit offsets commits (`allConsumed`). The Java client leaves out
-    /// those that it validates. librdkafka and kafkajs commit only those stored since the last commit
+    /// Returns the positions that a commit without explicit offsets commits (`allConsumed`). The Java client omits
+    /// those that it is validating. librdkafka and kafkajs commit only those stored since the last commit
     /// (`rd_kafka_topic_partition_list_set_offsets`, `uncommittedOffsets`).
     pub(crate) fn positions_to_commit(&self, library: ClientLibrary) -> PositionsByPartition {
         let wanted = self.assigned.iter().filter_map(|(partition, state)| {
@@ -485,7 +487,7 @@ impl Subscription {
         wanted.collect()
     }
 
-    /// Returns the number of offsets that are done and not committed.
+    /// Returns the number of offsets that have been consumed but not committed.
     pub(crate) fn uncommitted(&self) -> usize {
         let open = self.assigned.values().map(|state| match (state.consumed, state.settled) {
             (Some(consumed), Some(settled)) => (consumed.offset - settled.offset).max(0),
@@ -494,7 +496,7 @@ impl Subscription {
         usize::try_from(open.sum::<i64>()).unwrap_or(usize::MAX)
     }
 
-    /// Moves each position back to the one that a commit covers. Returns those that have changed.
+    /// Rewinds each position to the consumed one. Returns those that changed.
     pub(crate) fn return_to_consumed(&mut self) -> Vec<(TopicPartition, Offset)> {
         let mut changed = Vec::new();
         for (partition, state) in self.assigned.iter_mut() {
@@ -508,7 +510,7 @@ impl Subscription {
         changed
     }
 
-    /// Notes a successful commit of these positions.
+    /// Records a successful commit of these positions.
     pub(crate) fn set_committed(&mut self, positions: &PositionsByPartition) {
         for (partition, position) in positions {
             self.stored_late.remove(partition);

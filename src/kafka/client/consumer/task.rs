@@ -11,7 +11,7 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    /// Locks the state and tells it the time.
+    /// Locks the state and updates its cached time.
     pub(super) fn lock(&self) -> MutexGuard<'_, Core> {
         let mut core = self.core.lock();
         core.cx.now = self.clock.now();

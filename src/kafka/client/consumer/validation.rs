@@ -1,11 +1,11 @@
-//! Checks positions for truncated logs (KIP-320, `OffsetsForLeaderEpochUtils`).
+//! Log truncation detection (KIP-320, `OffsetsForLeaderEpochUtils`).
 //!
-//! After an unclean election the log may have lost records and grown again, so that an offset is in the log and means
-//! another record. The leader says where the epoch of the last consumed record ends in its log. If that is before the
-//! position, the consumer goes back to it.
+//! After an unclean election, a log may have lost records and grown again, so that a valid offset refers to a different
+//! record. The consumer therefore queries the leader for the end offset of the epoch of its last consumed record, and
+//! rewinds if that is before its position.
 //!
-//! Departure: librdkafka validates the end of what it has fetched (`fetch_pos`). Here it validates its position, as the
-//! others do.
+//! Departure: librdkafka validates its fetch position (`fetch_pos`). Here it validates the consumed position, like the
+//! other libraries.
 
 use kafka_protocol::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderPartition, OffsetForLeaderTopic,
@@ -23,7 +23,7 @@ use crate::{
     observer::{OffsetsByPartition, out_of_range},
 };
 
-/// Asks the leaders about the positions that wait for it (`validatePositionsAsync`).
+/// Sends OffsetForLeaderEpoch for the positions that await validation (`validatePositionsAsync`).
 pub(crate) fn send(cx: &mut Context) {
     let mut by_leader: SortedMap<BrokerId, Vec<Validation>> = SortedMap::new();
     for (partition, position) in cx.subscription.due_validations(cx.now) {
@@ -97,7 +97,7 @@ pub(crate) fn handle(cx: &mut Context, asked: Vec<Validation>, answer: Answer) -
     result
 }
 
-/// The end of an epoch in the leader's log, by partition. The leader may not know the epoch.
+/// The end offset of the requested epoch, by partition; `None` if the leader does not know the epoch.
 type Ends = SortedMap<TopicPartition, Result<Option<Position>, ResponseError>>;
 
 fn ends(response: &OffsetForLeaderEpochResponse) -> Ends {
@@ -113,8 +113,8 @@ fn ends(response: &OffsetForLeaderEpochResponse) -> Ends {
     ends
 }
 
-/// Reads on from the position, or from the end of its epoch in the log if that is before it. Returns false if the log
-/// was truncated and there is no reset policy.
+/// Keeps the position, or rewinds to the end of its epoch if that is lower. Returns false if the log was truncated and
+/// there is no reset policy.
 fn complete(
     cx: &mut Context,
     partition: &TopicPartition,

@@ -17,9 +17,9 @@ use crate::prelude::*;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum FailureCause {
-    /// The connection ended before the answer.
+    /// The connection closed before the response arrived.
     Disconnected,
-    /// The broker did not answer within the request's timeout, so the client closed the connection.
+    /// The broker did not respond within the request's timeout, so the client closed the connection.
     TimedOut,
     /// The client and the broker have no version of the request in common.
     UnsupportedVersion,
@@ -29,7 +29,7 @@ pub(crate) enum FailureCause {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Failure {
     pub(crate) cause: FailureCause,
-    /// True if the whole request was handed to the network. Otherwise no broker has read it.
+    /// True if the whole request was written to the socket. If not, no broker can have processed it.
     pub(crate) was_sent: bool,
 }
 
@@ -49,10 +49,10 @@ pub(super) struct Wire {
     stream: Stream,
     inbound: FrameReader,
     outbound: VecDeque<Bytes>,
-    /// Bytes ever queued, and how many of them the stream accepted.
+    /// Total bytes queued, and total bytes written to the stream.
     queued: u64,
     written: u64,
-    /// `None` until the broker has answered ApiVersions.
+    /// `None` until the ApiVersions response has arrived.
     pub(super) versions: Option<BrokerVersions>,
 }
 
@@ -113,8 +113,8 @@ impl Wire {
     }
 }
 
-/// A flag per connection that is set when the connection can make progress. It spares polling the others: each packet
-/// wakes the client, and most of its connections are idle then.
+/// A per-connection readiness flag, set by the connection's waker. Every packet wakes the client's one task, and the
+/// flags save it from polling all the idle connections.
 pub(super) struct Bell {
     rung: AtomicBool,
     task: Lock<Waker>,
@@ -162,7 +162,7 @@ pub(super) struct Channel<C> {
     pub(super) retry_at: Instant,
     pub(super) in_flight: VecDeque<InFlight<C>>,
     bell: Arc<Bell>,
-    /// Rings `bell`.
+    /// Sets `bell` and wakes the polling task.
     waker: Waker,
 }
 

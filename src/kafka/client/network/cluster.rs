@@ -1,4 +1,4 @@
-//! Connections and metadata together: finds brokers from the bootstrap addresses and keeps the metadata fresh.
+//! Combines connections and metadata: discovers brokers from the bootstrap addresses and keeps the metadata fresh.
 
 use std::task::Context;
 
@@ -23,7 +23,7 @@ pub(crate) struct ClusterConfig {
     pub(crate) missing_topics: MissingTopics,
 }
 
-/// The answer to a request of the owner, or its failure.
+/// The response to one of the owner's requests, or its failure.
 pub(crate) struct Event<C> {
     pub(crate) context: C,
     pub(crate) answer: Answer,
@@ -34,12 +34,13 @@ enum Purpose<C> {
     Owner(C),
 }
 
-/// A client's connections to the cluster. `C` identifies the owner's request to which an answer belongs.
+/// A client's connections to the cluster. `C` is the context that the owner attaches to each request and gets back with
+/// its response.
 pub(crate) struct Cluster<C> {
     network: NetworkClient<Purpose<C>>,
     metadata: Metadata,
     bootstrap: Vec<(NodeKey, Address)>,
-    /// True if the client asks the bootstrap addresses for metadata.
+    /// True while metadata is requested from the bootstrap addresses.
     bootstrapping: bool,
     metadata_in_flight: bool,
     rng: ChaCha8Rng,
@@ -47,8 +48,7 @@ pub(crate) struct Cluster<C> {
 }
 
 impl<C> Cluster<C> {
-    /// Returns a cluster without connections. `env.rng` is the client's own: two clients of one node need two children
-    /// of it.
+    /// Returns a cluster with no connections yet. `env.rng` must be a namespace that no other client uses.
     pub(crate) fn new(env: &Env, bootstrap: &[Address], config: ClusterConfig) -> Self {
         let mut network = NetworkClient::new(
             env.network.clone(),
@@ -94,7 +94,8 @@ impl<C> Cluster<C> {
         self.events.pop_front()
     }
 
-    /// Returns the brokers that can answer any request: those of the metadata, or before that the bootstrap addresses.
+    /// Returns the nodes for requests that any broker can serve: the known brokers, or the bootstrap addresses while
+    /// bootstrapping.
     fn candidates(&self) -> Vec<NodeKey> {
         if self.bootstrapping {
             self.bootstrap.iter().map(|(key, _)| *key).collect()
@@ -103,7 +104,7 @@ impl<C> Cluster<C> {
         }
     }
 
-    /// Returns a broker for a request that any broker can answer; starts connecting if none is connected.
+    /// Returns the least loaded node if it is ready; otherwise starts connecting to it.
     pub(crate) fn any_ready_node(&mut self, now: Instant) -> Option<NodeKey> {
         let candidates = self.candidates();
         let node = self.network.least_loaded(&candidates, now)?;
@@ -187,7 +188,7 @@ impl<C> Cluster<C> {
         self.network.send(node, R::VERSIONS, build, Expect::Response, context, deadline);
     }
 
-    /// Sends a request that the broker does not answer.
+    /// Sends a request that gets no response (`acks=0`).
     pub(crate) fn send_unanswered<R: Request>(
         &mut self,
         node: NodeKey,
@@ -200,8 +201,8 @@ impl<C> Cluster<C> {
         self.network.send(node, R::VERSIONS, build, Expect::Nothing, context, deadline);
     }
 
-    /// Moves bytes, applies metadata, and asks for more when it is due. Returns true if the owner should look again;
-    /// the answers to its requests are in [`Self::next_event`].
+    /// Does network I/O, applies metadata responses and sends a refresh if one is due. Returns true if anything
+    /// happened; responses to the owner's requests are then available from [`Self::next_event`].
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>, now: Instant) -> bool {
         self.network.poll(cx, now);
         let mut happened = false;
@@ -228,7 +229,7 @@ impl<C> Cluster<C> {
             Answer::Response { version, body } => decode::<MetadataResponse>(body, version).ok(),
             Answer::NoneExpected | Answer::Failed(_) => None,
         };
-        // A broker that is still starting answers without brokers.
+        // A broker that is still starting returns an empty broker list.
         match response.filter(|response| !response.brokers.is_empty()) {
             None => self.metadata.failed(now, &mut self.rng),
             Some(response) => {
@@ -273,9 +274,9 @@ impl<C> Cluster<C> {
         self.network.send(node, versions, |_| request, expect, Purpose::Metadata, deadline);
     }
 
-    /// Goes back to the bootstrap addresses if no known broker is connected or may be tried now
-    /// (`NetworkClient.DefaultMetadataUpdater.maybeUpdate`). The metadata is cleared, so that `send()` waits for the next
-    /// answer.
+    /// Falls back to the bootstrap addresses if no known broker is connected or may be tried now
+    /// (`NetworkClient.DefaultMetadataUpdater.maybeUpdate`). The metadata is cleared, so that `send()` waits for the
+    /// next response.
     fn maybe_rebootstrap(&mut self, now: Instant) {
         if self.bootstrapping
             || !self.network.config().rebootstraps

@@ -13,21 +13,21 @@ pub(crate) struct PartitionMetadata {
     pub(crate) epoch: LeaderEpoch,
 }
 
-/// The topics that a refresh asks for.
+/// The topics that a refresh requests.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum WantedTopics {
     All,
     Named(SortedSet<TopicName>),
 }
 
-/// The permission to create a missing topic on request.
+/// The `allow_auto_topic_creation` flag of Metadata requests.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum AutoCreate {
     Allowed,
     Refused,
 }
 
-/// When a client asks again for a topic that does not exist.
+/// When a client next requests metadata for a topic that does not exist.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum MissingTopics {
     /// After the retry backoff.
@@ -48,16 +48,16 @@ pub(crate) struct Metadata {
     topics: SortedMap<TopicName, Vec<PartitionMetadata>>,
     names: SortedMap<Uuid, TopicName>,
     errors: SortedMap<TopicName, ResponseError>,
-    /// The topics of Kafka's coordinators.
+    /// Internal topics, such as `__consumer_offsets`.
     internal: SortedSet<TopicName>,
     /// True if the last request was for all topics.
     asked_for_all: bool,
-    /// True if the topics are the answer to such a request.
+    /// True if `topics` came from such a request.
     has_all_topics: bool,
     /// Number of responses applied.
     version: u64,
     update_requested: bool,
-    /// `None` before the first answer.
+    /// `None` before the first response.
     last_success: Option<Instant>,
     /// No request before this instant.
     allowed_at: Instant,
@@ -172,7 +172,7 @@ impl Metadata {
         }
     }
 
-    /// Requests an update without backoff, because the client has never asked for these topics.
+    /// Requests an update without backoff, because these topics have never been requested.
     fn request_new_topics(&mut self) {
         self.update_requested = true;
         self.allowed_at = Instant::default();
@@ -214,7 +214,7 @@ impl Metadata {
             .with_allow_auto_topic_creation(self.auto_create == AutoCreate::Allowed)
     }
 
-    /// Notes that a refresh was sent: a later request for an update needs another one.
+    /// Records that a refresh has been sent. An update requested after this point needs a new one.
     pub(crate) fn sent(&mut self) {
         self.update_requested = false;
         self.asked_for_all = self.wanted == WantedTopics::All;
@@ -271,7 +271,7 @@ impl Metadata {
                 self.errors.insert(name, error);
                 continue;
             }
-            // The leader epochs of a topic with a new id begin again.
+            // Leader epochs restart when a topic is recreated with a new id.
             let before = known.get(&name).filter(|_| known_ids.contains_key(&topic.topic_id));
             let partitions = self.read_partitions(topic, before);
             self.names.insert(topic.topic_id, name.clone());
@@ -321,7 +321,7 @@ impl Metadata {
     }
 }
 
-/// Returns a topic's name as messages have it.
+/// Converts a topic name to its wire type.
 pub(crate) fn wire_name(topic: &TopicName) -> kafka_protocol::messages::TopicName {
     StrBytes::from_string(topic.to_string()).into()
 }

@@ -2,11 +2,11 @@
 //!
 //! [`NetworkClient`] has the shape of Kafka's `NetworkClient`:
 //! - each node has one connection;
-//! - requests are pipelined and answered in order;
+//! - requests are pipelined, and responses arrive in order;
 //! - a lost connection fails all requests in flight on it.
 //!
-//! It owns no task: its owner polls it to read, and sending writes at once. [`Metadata`] is the client's view of the
-//! cluster, and [`Cluster`] keeps it fresh.
+//! It has no task of its own: reads happen when its owner polls it, and sends write immediately. [`Metadata`] is the
+//! client's view of the cluster, and [`Cluster`] keeps it fresh.
 
 mod channel;
 mod cluster;

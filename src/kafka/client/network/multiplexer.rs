@@ -43,7 +43,7 @@ pub(crate) enum Answer {
         version: i16,
         body: Bytes,
     },
-    /// The request asks for no response (`acks = 0`), and all of it was written.
+    /// The request expects no response (`acks=0`), and has been queued on the socket.
     NoneExpected,
     Failed(Failure),
 }
@@ -73,7 +73,7 @@ pub(crate) enum NetworkEvent<C> {
     Answered(C, Answer),
 }
 
-/// The broker's expected reaction to a request.
+/// Whether a request gets a response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Expect {
     Response,
@@ -87,10 +87,10 @@ pub(crate) struct NetworkClient<C> {
     rng: ChaCha8Rng,
     channels: SortedMap<NodeKey, Channel<C>>,
     correlation: i32,
-    /// The newest that any broker has sent.
+    /// The latest finalized features that any broker has reported.
     features: FinalizedFeatures,
     events: VecDeque<NetworkEvent<C>>,
-    /// The task that polls, so that it also handles bytes that other tasks write.
+    /// Wakes the polling task, so that it also handles requests that other tasks send.
     waker: Waker,
 }
 
@@ -186,7 +186,7 @@ impl<C> NetworkClient<C> {
         }
     }
 
-    /// Returns the node among `candidates` with the least to do (`NetworkClient.leastLoadedNode`). This is the ready
+    /// Returns the node among `candidates` with the least load (`NetworkClient.leastLoadedNode`). This is the ready
     /// node with the fewest requests in flight, else one that is connecting, else one that may be tried. The search
     /// starts at a random node, to spread the clients.
     pub(crate) fn least_loaded(&mut self, candidates: &[NodeKey], now: Instant) -> Option<NodeKey> {
@@ -363,7 +363,7 @@ impl<C> NetworkClient<C> {
         }
     }
 
-    /// Asks for the broker's versions; the node is ready when the client knows them.
+    /// Sends ApiVersions on a new connection. The node is ready once the response has arrived.
     fn established(&mut self, node: NodeKey, stream: Stream, now: Instant) {
         let channel = self.channels.get_mut(&node).expect("the node that is polled");
         channel.state = ConnectionState::Connected(Wire::new(stream));
@@ -394,7 +394,7 @@ impl<C> NetworkClient<C> {
         }
     }
 
-    /// Matches a frame with the oldest request in flight, because brokers answer in order.
+    /// Matches a frame with the oldest request in flight, because brokers respond in order.
     fn receive(&mut self, node: NodeKey, mut frame: Bytes, now: Instant) -> io::Result<()> {
         let channel = self.channels.get_mut(&node).expect("the node that is polled");
         let request =
@@ -424,7 +424,7 @@ impl<C> NetworkClient<C> {
     ) -> io::Result<()> {
         let code = body.first_chunk::<2>().map(|code| i16::from_be_bytes(*code));
         if version > 0 && code == Some(ResponseError::UnsupportedVersion.code()) {
-            // An older broker answers in version 0, whatever the requested version.
+            // A broker that does not support the requested version responds in version 0, so retry with that.
             let deadline = now + self.config.request_timeout;
             let request = ApiVersionsRequest::default();
             self.transmit(node, &request, 0, Expect::Response, None, deadline);

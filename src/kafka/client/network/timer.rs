@@ -1,7 +1,7 @@
 //! A timer that is rarely re-armed.
 //!
 //! A client's next deadline moves with every request, mostly into the future. Cancelling and arming a timer each time
-//! would cost more than the requests. So a timer that is too early fires, and is then armed again.
+//! would cost more than the requests. Instead, the timer is allowed to fire early, and is re-armed then.
 
 use std::task::Context;
 
@@ -17,7 +17,8 @@ impl LazyTimer {
         LazyTimer { clock, armed: None }
     }
 
-    /// Returns `Ready` when `deadline` has passed. Otherwise it wakes the task at `deadline`, or earlier without need.
+    /// Returns `Ready` once `deadline` has passed. Otherwise arranges a wakeup at `deadline`, or a spurious one before
+    /// it.
     pub(crate) fn poll_until(&mut self, cx: &mut Context<'_>, deadline: Instant) -> Poll<()> {
         if deadline == Instant::FAR_FUTURE {
             return Poll::Pending;

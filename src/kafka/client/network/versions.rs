@@ -1,4 +1,4 @@
-//! The versions of requests that the clients use, and decoding responses.
+//! API version negotiation, and response decoding.
 
 use retrial_protocol::message::decode_response_body;
 
@@ -25,10 +25,10 @@ impl BrokerVersions {
     }
 }
 
-/// The levels of a cluster's features, as a broker sends them with its versions.
+/// The cluster's finalized feature levels, from an ApiVersions response (KIP-584).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct FinalizedFeatures {
-    /// Grows with each change.
+    /// The finalized features epoch, which increases with each change.
     pub(crate) epoch: i64,
     /// `transaction.version`; 0 if the cluster has none.
     pub(crate) transaction_version: i16,
@@ -55,10 +55,10 @@ impl FinalizedFeatures {
     }
 }
 
-/// Returns the highest version that the clients use, where the message crate supports a newer one.
+/// Caps the version that the clients use, where `kafka-protocol` supports a newer one.
 ///
-/// Produce 13, Fetch 13, OffsetFetch 10 and OffsetCommit 10 identify topics by id alone. The versions before them have
-/// names and otherwise the same fields, so the clients need no second key per partition.
+/// Produce 13, Fetch 13, OffsetFetch 10 and OffsetCommit 10 identify topics only by id. The preceding versions use
+/// names and otherwise have the same fields, so the cap saves the clients from tracking a second key per partition.
 fn highest(api_key: i16) -> i16 {
     match ApiKey::try_from(api_key) {
         Ok(ApiKey::Produce | ApiKey::Fetch) => 12,
@@ -67,7 +67,7 @@ fn highest(api_key: i16) -> i16 {
     }
 }
 
-/// Decodes the body of a response. The text of the error is for people.
+/// Decodes a response body. The error is a human-readable message.
 pub(crate) fn decode<M: Codec>(body: Bytes, version: i16) -> Result<M, String> {
     decode_response_body(body, version).map_err(|error| error.to_string())
 }

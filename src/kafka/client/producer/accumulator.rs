@@ -23,7 +23,7 @@ use crate::{
     retry::Backoff,
 };
 
-/// `Yes` if the sender has something new to do.
+/// Whether an append must wake the sender task.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum SenderNews {
     Yes,
@@ -32,11 +32,11 @@ pub(crate) enum SenderNews {
 
 pub(crate) enum Appended {
     To(SendFuture, SenderNews),
-    /// `buffer.memory` is full, or earlier appends wait for it: try again when a batch releases some.
+    /// `buffer.memory` is full, or earlier appends are waiting for it. Retry when a batch releases memory.
     MemoryFull,
 }
 
-/// The brokers that have records to receive.
+/// The brokers for which a batch is ready to send.
 #[derive(Default, Debug)]
 pub(crate) struct Ready {
     pub(crate) nodes: SortedSet<BrokerId>,
@@ -64,7 +64,7 @@ pub(crate) struct Accumulator {
     waiting: VecDeque<u64>,
     next_ticket: u64,
     muted: SortedSet<TopicPartition>,
-    /// Where the next drain of a node starts, so that every partition gets its turn.
+    /// Where each node's next drain starts, so that no partition is starved.
     drain_start: SortedMap<BrokerId, usize>,
     pub(crate) flushes: usize,
     pub(crate) closed: bool,
@@ -74,7 +74,7 @@ pub(crate) struct Accumulator {
 
 impl Accumulator {
     pub(crate) fn new(config: Arc<ProducerConfig>, rng: Rng) -> Self {
-        // The configuration has checked the name.
+        // The codec name was validated with the configuration.
         let codec = Compression::ALL.into_iter().find(|codec| codec.name() == config.compression);
         Accumulator {
             retry: Backoff::of_retries(&config.common),
@@ -95,7 +95,7 @@ impl Accumulator {
         }
     }
 
-    /// Checks the memory, and the first batches of each queue, which are sent next.
+    /// Asserts the memory limit, and the order of the first two batches of each queue.
     pub(crate) fn check_invariants(&self) {
         let used = self.batches.reserved();
         let limit = self.config.buffer_memory;
@@ -110,7 +110,7 @@ impl Accumulator {
     }
 
     /// # Panics
-    /// If the batch has ended.
+    /// If the batch has already completed.
     fn stored(&self, id: BatchId) -> &ProducerBatch {
         self.batches.get(id).expect("queued batches are stored")
     }
@@ -219,7 +219,7 @@ impl Accumulator {
         BatchId { created, number: self.last_number }
     }
 
-    /// Returns true if a new batch may hold so many bytes now.
+    /// Returns true if `bytes` can be allocated now. Otherwise queues the caller, first come first served.
     fn has_memory(&mut self, bytes: usize, ticket: &mut Option<u64>) -> bool {
         let first = self.waiting.front().copied();
         let my_turn = first.is_none() || first == *ticket;
@@ -235,7 +235,7 @@ impl Accumulator {
         false
     }
 
-    /// Gives up a place in the queue for memory.
+    /// Removes the caller from the queue for memory.
     pub(crate) fn leave_queue(&mut self, ticket: &mut Option<u64>) {
         if let Some(ticket) = ticket.take() {
             self.waiting.retain(|waiting| *waiting != ticket);
@@ -254,7 +254,7 @@ impl Accumulator {
         self.batches.iter()
     }
 
-    /// Returns the number of records without an outcome.
+    /// Returns the number of records that are neither acknowledged nor failed.
     pub(crate) fn records(&self) -> usize {
         self.incomplete().map(|batch| batch.count as usize).sum()
     }
@@ -339,7 +339,7 @@ impl Accumulator {
             }
             if let Some(idempotence) = idempotence.as_deref_mut() {
                 if !idempotence.may_send(batch) {
-                    // Departure: Kafka stops draining the node here. Going on sends its other partitions one round
+                    // Departure: Kafka stops draining the node here. Continuing sends its other partitions one round
                     // earlier.
                     continue;
                 }
@@ -426,7 +426,7 @@ impl Accumulator {
         oldest.unwrap_or(Instant::FAR_FUTURE)
     }
 
-    /// Ends a batch that is in no queue, and releases its memory.
+    /// Removes a batch that is in no queue, and releases its memory.
     pub(crate) fn finish(&mut self, id: BatchId) -> Option<ProducerBatch> {
         self.batches.remove(id)
     }
@@ -441,8 +441,8 @@ impl Accumulator {
         }
     }
 
-    /// Queues the parts of a finished batch that was too large. They keep its age and share its sequence numbers, but
-    /// hold no memory, as in Kafka.
+    /// Queues the parts of an oversized batch that has been split. They inherit its creation time and divide its
+    /// sequence numbers, but reserve no memory, as in Kafka.
     pub(crate) fn replace(
         &mut self,
         whole: ProducerBatch,
@@ -476,8 +476,8 @@ impl Accumulator {
         ids
     }
 
-    /// Returns the queued batches for whose records kafkajs chooses partitions now, oldest first: their next attempt is
-    /// due, or their topic was created again without their partition.
+    /// Returns the queued batches that kafkajs must repartition now, oldest first: either their retry is due, or their
+    /// topic has been recreated without their partition.
     pub(crate) fn to_choose(&self, metadata: &Metadata, now: Instant) -> SortedSet<BatchId> {
         let mut due = SortedSet::new();
         for (topic, queues) in &self.topics {
@@ -494,8 +494,8 @@ impl Accumulator {
         due
     }
 
-    /// Chooses a partition for each record of a batch. Returns a new batch for each run of records with one partition;
-    /// `None` if all stay where they are.
+    /// Repartitions a batch's records. Returns one new batch per run of records with the same partition, or `None` if
+    /// no record moves.
     pub(crate) fn choose(
         &mut self,
         id: BatchId,
@@ -521,8 +521,8 @@ impl Accumulator {
         parts.iter().any(|(number, _)| *number != place.partition).then_some(parts)
     }
 
-    /// Queues the records of a finished batch in other partitions, before the younger batches there that have no
-    /// sequence number. They keep its age, its attempts and its memory.
+    /// Queues the parts of a repartitioned batch, ahead of younger batches that have no sequence number yet. They
+    /// inherit its creation time, attempt count and memory.
     pub(crate) fn move_to(
         &mut self,
         whole: &ProducerBatch,

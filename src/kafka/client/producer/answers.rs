@@ -1,4 +1,4 @@
-//! A partition's part of a Produce response, or its substitute if there is no response.
+//! One partition's result of a Produce request, taken from the response or synthesised if there was none.
 
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use retrial_events as events;
@@ -9,18 +9,18 @@ use crate::{
     network::{Failure, FailureCause},
 };
 
-/// The reason why an attempt at sending a batch ended without an acknowledgement.
+/// Why an attempt to send a batch was not acknowledged.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum AttemptFailure {
-    /// The broker answered with this error.
+    /// The broker returned this error.
     Refused(ResponseError),
     /// The connection was lost after the whole request was sent; the broker may have appended the batch.
     Disconnected,
-    /// The connection was lost, or could not take the request, before the whole request was sent.
+    /// The connection failed before the whole request was written.
     NotSent,
-    /// No answer within `request.timeout.ms`.
+    /// No response within `request.timeout.ms`.
     TimedOut,
-    /// `delivery.timeout.ms` passed, so the producer gave up the batch.
+    /// `delivery.timeout.ms` expired.
     Expired,
     /// The producer was closed or dropped, or had a fatal error.
     Aborted,
@@ -50,7 +50,7 @@ pub(crate) struct PartitionAnswer {
 }
 
 impl PartitionAnswer {
-    /// Reads the partition's part. A response without it counts as lost.
+    /// Extracts the partition's result. If it is missing, the response counts as lost.
     pub(crate) fn of(response: &ProduceResponse, partition: &TopicPartition, acks: Acks) -> Self {
         match find_partition(response, partition) {
             Some(part) => PartitionAnswer::read(part, acks),
@@ -74,7 +74,7 @@ impl PartitionAnswer {
         }
     }
 
-    /// Returns the answer for `acks = 0`: a written batch counts as acknowledged.
+    /// Returns the result for `acks=0`, where a written batch counts as acknowledged.
     pub(crate) fn unconfirmed() -> Self {
         PartitionAnswer {
             error: None,
@@ -107,8 +107,8 @@ impl PartitionAnswer {
     }
 }
 
-/// True for errors that a broker may return for records that it has appended. With `acks = all` the leader answers only
-/// after replication, and may have lost the partition by then.
+/// True for errors that a broker may return after it has appended the records. With `acks=all` the leader responds only
+/// after replication, and may have lost leadership by then.
 fn may_follow_append(error: ResponseError, acks: Acks) -> bool {
     use ResponseError as E;
     match error {

@@ -1,4 +1,4 @@
-//! The producer for applications, and its background task.
+//! The producer's public API, and its background task.
 
 use std::{sync::MutexGuard, task::Context};
 
@@ -23,11 +23,11 @@ use crate::{
 
 /// Sends records to a cluster, as Kafka's Java producer does.
 ///
-/// - [`Producer::send`] appends to a batch; a background task sends batches when they are full or have
-///   waited for `linger.ms`.
+/// - [`Producer::send`] appends to a batch; a background task sends batches when they are full or have waited for
+///   `linger.ms`.
 /// - While the producer lives, each send resolves exactly once: when its batch is acknowledged or fails. This takes at
 ///   most `delivery.timeout.ms` from the batch's creation.
-/// - Dropping the producer abandons unsent records, as the end of a process does; [`Producer::close`] sends them first.
+/// - Dropping the producer abandons unsent records, as a crash would; [`Producer::close`] sends them first.
 pub struct Producer {
     pub(super) shared: Arc<Shared>,
     pub(super) config: Arc<ProducerConfig>,
@@ -45,10 +45,10 @@ impl Shared {
 }
 
 impl Producer {
-    /// Starts the background task. Before the first [`Producer::send`] it only finds the cluster and, for an idempotent
-    /// producer, gets the producer id.
+    /// Creates a producer and starts its background task. Until the first [`Producer::send`], the task only bootstraps
+    /// and, if the producer is idempotent, obtains a producer id.
     ///
-    /// `env.rng` must be a child of the node's that no other client uses.
+    /// `env.rng` must be a namespace that no other client uses.
     pub fn new(
         env: &Env,
         bootstrap: &[Address],
@@ -78,13 +78,12 @@ impl Producer {
         Producer { shared, config }
     }
 
-    /// Appends the record to a batch and returns its future. It waits for metadata and for room in `buffer.memory`, for
-    /// `max.block.ms` at most; usually it does not wait. Records of one task are appended in the order of their calls.
+    /// Appends the record to a batch and returns its future. It may block for up to `max.block.ms`, waiting for
+    /// metadata or for space in `buffer.memory`. Records of one task are appended in the order of their calls.
     ///
     /// # Errors
     /// Always with [`Fate::NotAppended`](super::Fate): `Timeout` (no metadata, or no such partition),
-    /// `BufferExhausted`, `QueueFull`, `RecordTooLarge`, `InvalidTopic`, `Closed`, or the error that stopped the
-    /// producer for good.
+    /// `BufferExhausted`, `QueueFull`, `RecordTooLarge`, `InvalidTopic`, `Closed`, or the producer's fatal error.
     pub async fn send(&self, record: ProducerRecord) -> Result<SendFuture, SendError> {
         self.append(&record).await.map_err(SendError::not_appended)
     }
@@ -174,7 +173,7 @@ impl Producer {
                 Attempt::Done(Err(ClientError::QueueFull))
             }
             Appended::MemoryFull => {
-                // A wait for memory makes all batches due at once.
+                // While an append waits for memory, all batches are sent without lingering.
                 sender.waker.wake_by_ref();
                 Attempt::AwaitMemory
             }
@@ -191,7 +190,7 @@ impl Producer {
         if metadata.error(topic) == Some(ResponseError::InvalidTopicException) {
             return Err(ClientError::InvalidTopic(topic.to_string()));
         }
-        // Refreshes go on asking for a topic that does not exist yet.
+        // Keep a topic that does not exist yet in future metadata requests.
         sender.cluster.metadata_mut().add_topic(topic);
         sender.waker.wake_by_ref();
         Ok(None)
@@ -269,7 +268,7 @@ impl Drop for Producer {
     }
 }
 
-/// All batches are due at once while this lives. A caller may give up its `flush()` before the end.
+/// A guard that disables lingering while it exists. Using `Drop` keeps the count right if `flush()` is cancelled.
 struct Flushing<'a>(&'a Shared);
 
 impl<'a> Flushing<'a> {

@@ -1,4 +1,4 @@
-//! A batch of the producer: it collects records, then its bytes are sent until a broker acknowledges them.
+//! A producer batch (`ProducerBatch`). It accumulates records, and is then sent until it is acknowledged or fails.
 
 use retrial_protocol::batch::{
     BatchError, BatchOptions, Batches, Compression, Record, set_producer,
@@ -27,10 +27,10 @@ impl BatchId {
 
 enum Body {
     Open(BatchBuilder),
-    /// Takes no more records. It is built when it is first sent, because its sequence is not known before.
+    /// Accepts no more records. It is serialised when first sent, because its sequence number is not known until then.
     Closed(BatchBuilder),
     Built(Bytes),
-    /// Only while the body changes.
+    /// A placeholder during a state transition.
     Moved,
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct ProducerBatch {
     pub(crate) partition: TopicPartition,
     body: Body,
     pub(crate) count: i32,
-    /// When the batch was queued again after a failed attempt, or at first its creation.
+    /// When the batch was last requeued; initially its creation time.
     pub(crate) last_attempt: Instant,
     /// Failed attempts.
     pub(crate) attempts: u32,
@@ -51,14 +51,14 @@ pub(crate) struct ProducerBatch {
     pub(crate) sequence_reset: bool,
     leader_epoch: Option<LeaderEpoch>,
     attempts_at_leader_change: u32,
-    /// True if an attempt ended in a way that leaves open whether the records are in the log.
+    /// True if any attempt had an indeterminate outcome, so the records may be in the log.
     pub(crate) maybe_appended: bool,
-    /// True if a record names its partition.
+    /// True if any record has an explicit partition.
     pub(crate) is_pinned: bool,
-    /// True from a failed attempt of kafkajs until it has chosen the partitions for the next one.
+    /// True if kafkajs must repartition the records before the next attempt.
     pub(crate) must_choose: bool,
     pub(crate) delivery: Arc<Delivery>,
-    /// Bytes of `buffer.memory` held until the end; 0 for a part of a split batch.
+    /// Bytes of `buffer.memory` held until the batch completes; 0 for a part of a split batch.
     reserved: usize,
 }
 
@@ -136,7 +136,7 @@ impl ProducerBatch {
         }
     }
 
-    /// Returns the bytes to send, with the sequence set before.
+    /// Returns the serialised batch, with the sequence number that has been assigned.
     pub(crate) fn bytes(&mut self) -> Bytes {
         self.body = match std::mem::replace(&mut self.body, Body::Moved) {
             Body::Open(builder) | Body::Closed(builder) => {
@@ -175,7 +175,7 @@ impl ProducerBatch {
         self.attempts > 0
     }
 
-    /// Notes the leader epoch: a retry goes to a newer leader at once, without backoff.
+    /// Records the leader epoch, so that a retry to a new leader skips the backoff.
     pub(crate) fn note_leader(&mut self, epoch: LeaderEpoch) {
         if epoch.0 >= 0 && self.leader_epoch.is_none_or(|known| known < epoch) {
             self.attempts_at_leader_change = self.attempts;
@@ -188,7 +188,7 @@ impl ProducerBatch {
         self.attempts > 0 && now < self.retry_at && !leader_changed
     }
 
-    /// Returns the records, in their order. The batch takes no further ones.
+    /// Closes the batch and decodes its records.
     pub(crate) fn records(&mut self) -> Result<Vec<Record>, BatchError> {
         let mut records = Vec::new();
         for batch in Batches::new(self.bytes()) {

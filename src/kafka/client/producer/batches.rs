@@ -1,4 +1,4 @@
-//! The producer's batches from their first record to their end: sent, answered, tried again or given up.
+//! The life cycle of the producer's batches: sending, acknowledgement, retries, splitting and expiry.
 
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use retrial_config::InFlightLimit;
@@ -24,7 +24,7 @@ pub(crate) struct Batches {
     pub(crate) idempotence: Option<Idempotence>,
     /// Batches on the wire, per partition in the order of sending.
     on_wire: SortedMap<TopicPartition, Vec<BatchId>>,
-    /// Errors that end a transaction, since the last [`Self::take_failures`].
+    /// Batch errors since the last [`Self::take_failures`].
     failures: Vec<ClientError>,
     pub(crate) waiters: Waiters,
     events: Events,
@@ -48,13 +48,14 @@ impl Batches {
         }
     }
 
-    /// True if a partition waits until its batch is answered, which keeps the order with one request in flight.
+    /// True if a partition is muted while it has a batch in flight. With one request in flight, this preserves order
+    /// across leader changes.
     fn mutes_partitions(&self) -> bool {
         self.config.max_in_flight == 1
             && self.config.policy.in_flight_limit == InFlightLimit::PerPartition
     }
 
-    /// Returns the errors of failed batches. Each of them ends the open transaction, if there is one.
+    /// Takes the errors of failed batches. Any of them fails the open transaction, if there is one.
     pub(crate) fn take_failures(&mut self) -> Vec<ClientError> {
         std::mem::take(&mut self.failures)
     }
@@ -106,7 +107,7 @@ impl Batches {
         }
     }
 
-    /// Ends a batch as failed. It must be in no queue.
+    /// Fails a batch, which must not be in a queue.
     fn give_up(
         &mut self,
         id: BatchId,
@@ -269,7 +270,7 @@ impl Batches {
         if let Some(idempotence) = &mut self.idempotence {
             idempotence.acked(sent, self.accumulator.batch(sent.id), answer.base_offset);
         }
-        // A batch that expired in the meantime has ended, so a late response changes nothing for the application.
+        // A batch that has expired in the meantime is already complete, so the application never sees a late response.
         let Some(batch) = self.accumulator.finish(sent.id) else { return };
         batch.delivery.resolve(BatchOutcome::Acked {
             base_offset: answer.base_offset,
@@ -310,8 +311,9 @@ impl Batches {
             self.accumulator.reenqueue(sent.id, now);
             return;
         }
-        // After the last attempt the batch may have been appended, so a gap is not certain. Java forgets that the same holds
-        // after `delivery.timeout.ms`, and gives the numbers to the transaction's next batch (KAFKA-14397).
+        // If the retries are exhausted, the batch may have been appended, so a sequence gap is not certain. The same
+        // holds after `delivery.timeout.ms`, but the Java client overlooks that and reuses the sequence numbers for the
+        // transaction's next batch (KAFKA-14397).
         let may_be_in_log =
             !in_time && batch.maybe_appended && self.config.transactional_id.is_some();
         if let Some(idempotence) = self.idempotence.as_mut().filter(|_| may_be_in_log) {
@@ -351,9 +353,10 @@ impl Batches {
         delivery.resolve(BatchOutcome::Split(self.parts(&ids)));
     }
 
-    /// Lets kafkajs choose partitions again, as it does for each attempt (`sendMessages`). Returns those that get records.
+    /// Repartitions batches, as kafkajs does for each attempt (`sendMessages`). Returns the partitions that receive
+    /// records.
     ///
-    /// Departure: a batch with a sequence number stays as long as its partition exists.
+    /// Departure: a batch that has a sequence number stays in its partition as long as that exists.
     pub(crate) fn choose_again(
         &mut self,
         metadata: &Metadata,
@@ -373,7 +376,7 @@ impl Batches {
         chosen
     }
 
-    /// Forgets the sequence number of a batch that others replace, and returns its delivery.
+    /// Stops tracking the sequence number of a batch that is being replaced, and returns its delivery.
     fn forget(&mut self, whole: &ProducerBatch) -> Arc<Delivery> {
         if let Some(idempotence) = &mut self.idempotence {
             idempotence.forget(whole);
@@ -381,7 +384,7 @@ impl Batches {
         Arc::clone(&whole.delivery)
     }
 
-    /// Returns where the records of a batch are that these have replaced.
+    /// Maps the records of a replaced batch to the batches that now hold them.
     fn parts(&self, ids: &[BatchId]) -> Vec<Part> {
         let mut first = 0;
         let mut parts = Vec::with_capacity(ids.len());

@@ -1,4 +1,4 @@
-//! The result of a send: one shared outcome per batch, one light future per record.
+//! The result of a send: one shared outcome per batch, and a lightweight future per record.
 
 use std::{future::Future, pin::Pin, task::Context};
 
@@ -15,21 +15,21 @@ pub struct RecordMetadata {
     pub timestamp: Timestamp,
 }
 
-/// The fate of a record whose send failed.
+/// Whether a record whose send failed may nevertheless be in the log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fate {
-    /// The record is in no log and never will be. Either no broker received the whole request, or every broker that
-    /// read it answered with an error that precedes the append.
+    /// The record is in no log and never will be. Either no broker received the whole request, or every broker that did
+    /// rejected it before appending.
     NotAppended,
-    /// The record is in the log once, not at all, or (without idempotence) several times. An attempt was sent whole,
+    /// The record is in the log once, not at all, or (without idempotence) several times. A request was sent in full,
     /// and then one of these happened:
     /// - no response arrived;
-    /// - the broker answered with an error that may follow an append (a timeout, too few replicas after the append, a
+    /// - the broker returned an error that may follow an append (a timeout, too few replicas after the append, a
     ///   storage error, a change of leader).
     Unknown,
 }
 
-/// A failed send. The history records it as *fail* or *unknown*, by [`Fate`].
+/// A failed send. The history records it as *fail* or *unknown*, depending on its [`Fate`].
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("{error}")]
 #[allow(missing_docs)]
@@ -44,7 +44,7 @@ impl SendError {
     }
 }
 
-/// How a batch ended.
+/// How a batch completed.
 #[derive(Clone, Debug)]
 pub(crate) enum BatchOutcome {
     Acked {
@@ -52,14 +52,14 @@ pub(crate) enum BatchOutcome {
         log_append_time: Option<Timestamp>,
     },
     Failed(SendError),
-    /// The records went into other batches, in their order.
+    /// The records were moved into other batches, in order.
     Split(Vec<Part>),
 }
 
-/// A batch with neighbouring records of an earlier one.
+/// A batch that holds a contiguous run of a replaced batch's records.
 #[derive(Clone, Debug)]
 pub(crate) struct Part {
-    /// The index of its first record in the earlier batch.
+    /// The index of its first record in the replaced batch.
     pub(crate) first: i32,
     pub(crate) partition: TopicPartition,
     pub(crate) delivery: Arc<Delivery>,
@@ -102,7 +102,7 @@ impl Delivery {
         Poll::Pending
     }
 
-    /// Waits until the batch, and every batch it was split into, has ended.
+    /// Waits until the batch, and every batch that it was split into, has completed.
     pub(crate) async fn ended(self: Arc<Self>) {
         let mut open = vec![self];
         while let Some(delivery) = open.pop() {

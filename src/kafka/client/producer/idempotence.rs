@@ -1,12 +1,12 @@
-//! The sequence numbers of an idempotent producer (`TransactionManager`, and its `TxnPartitionMap`).
+//! The sequence numbers of an idempotent producer (`TransactionManager` and its `TxnPartitionMap`).
 //!
-//! A broker accepts a batch only if it follows the last one of its partition and producer, so a retry neither
-//! duplicates nor reorders records. After a gap that it cannot close, the producer raises its own epoch and renumbers
-//! its unsent batches from 0 (KIP-360). If a broker had appended such a batch under the old epoch, the batch is then
-//! appended a second time, as in Kafka.
+//! A broker accepts a batch only if its sequence number follows the producer's last one in that partition, so retries
+//! neither duplicate nor reorder records. After a sequence gap that it cannot fill, the producer bumps its own epoch
+//! and renumbers its pending batches from 0 (KIP-360). If a broker had already appended such a batch under the old
+//! epoch, it is duplicated, as in Kafka.
 //!
-//! A transactional producer never raises its own epoch. After such a gap it aborts the transaction, and the coordinator
-//! gives it the next epoch.
+//! A transactional producer never bumps its own epoch. After such a gap it aborts the transaction, and gets a new epoch
+//! from the coordinator.
 
 use retrial_config::RenumberedBatches;
 use retrial_types::Sequence;
@@ -25,13 +25,13 @@ pub(crate) struct SentBatch {
 
 #[derive(Default, Debug)]
 struct PartitionState {
-    /// The identity to which these numbers belong; a new identity starts again from 0.
+    /// The producer id and epoch to which these sequence numbers belong. A new one restarts them from 0.
     identity: Option<ProducerIdAndEpoch>,
     next: Sequence,
-    /// `None` before the first, which counts as -1.
+    /// `None` before the first acknowledgement, which is treated as -1.
     last_acked: Option<Sequence>,
     last_acked_offset: Option<Offset>,
-    /// Batches with a sequence number that have not ended: on the wire or waiting for a retry.
+    /// Incomplete batches that have a sequence number: in flight, or waiting for a retry.
     in_flight: SortedMap<(ProducerIdAndEpoch, Sequence), BatchId>,
 }
 
@@ -41,7 +41,7 @@ impl PartitionState {
     }
 }
 
-/// The side that raises the producer's epoch.
+/// Who bumps the producer's epoch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum EpochOwner {
     Producer,
@@ -49,7 +49,8 @@ pub(crate) enum EpochOwner {
     Coordinator,
 }
 
-/// The numbers of a batch that the broker refused for good. Later batches of a transaction move up.
+/// The sequence range of a batch that the broker has rejected for good. Later batches of the transaction are renumbered
+/// to close the gap.
 #[derive(Debug)]
 struct Gap {
     partition: TopicPartition,
@@ -97,12 +98,13 @@ impl Idempotence {
         self.identity
     }
 
-    /// Takes over the identity. Partitions go on with their numbers until no batch of the old identity is in flight.
+    /// Sets the producer id and epoch. Each partition keeps its old sequence until its batches with the old ones have
+    /// completed.
     pub(crate) fn obtained(&mut self, identity: ProducerIdAndEpoch) {
         self.identity = Some(identity);
     }
 
-    /// Takes over the identity for the next transaction. No batch is in flight then, so all numbers start again.
+    /// Sets the producer id and epoch for the next transaction. No batch is in flight then, so all sequences restart.
     pub(crate) fn restart_all(&mut self, identity: ProducerIdAndEpoch) {
         let open = self.partitions.values().find(|state| !state.in_flight.is_empty());
         assert!(open.is_none(), "{identity:?} starts with {open:?} in flight");
@@ -123,7 +125,7 @@ impl Idempotence {
         let Some(identity) = self.identity else { return false };
         let state = self.partitions.get(&batch.partition);
         match batch.sequence {
-            // New batches wait until the batches of an older identity have ended, and until it is known whether an
+            // New batches wait until the batches of an older identity have completed, and until it is known whether an
             // expired batch was appended.
             None => {
                 let stale = state.is_some_and(|state| state.identity != Some(identity));
@@ -170,7 +172,7 @@ impl Idempotence {
         }
     }
 
-    /// Notes that the broker has the batch. If the batch has expired in the meantime, the sequence in `sent` counts.
+    /// Records an acknowledgement. If the batch has expired in the meantime, the sequence in `sent` is used.
     pub(crate) fn acked(
         &mut self,
         sent: &SentBatch,
@@ -179,7 +181,7 @@ impl Idempotence {
     ) {
         let last = match batch {
             Some(batch) => batch.last_sequence(),
-            // The numbers have started again for the next transaction.
+            // Sequences have restarted for the next transaction.
             None if self.is_of_an_earlier_transaction(sent) => return,
             None => sent.sequence.map(|(_, base)| base.plus(sent.count - 1)),
         };
@@ -199,8 +201,8 @@ impl Idempotence {
         self.owner == EpochOwner::Coordinator && identity != self.identity
     }
 
-    /// Forgets a batch that the producer gave up. `error` is the broker's last error, if it sent one. `gap` says
-    /// whether the batch's sequence numbers are certainly missing at the broker.
+    /// Stops tracking a failed batch. `error` is the broker's last error, if there was one. `gap` says whether the
+    /// broker is certain to be missing the batch's sequence numbers.
     pub(crate) fn failed(
         &mut self,
         batch: &ProducerBatch,
@@ -229,7 +231,7 @@ impl Idempotence {
     }
 
     /// Marks an expired batch as unresolved, because it may or may not be in the log. New batches wait until the
-    /// partition's batches in flight have ended (`markSequenceUnresolved`).
+    /// partition's batches in flight have completed (`markSequenceUnresolved`).
     pub(crate) fn mark_unresolved(&mut self, batch: &ProducerBatch) {
         if let Some(last) = batch.last_sequence() {
             let next = last.plus(1);
@@ -254,14 +256,14 @@ impl Idempotence {
         let own_epoch = self.owner == EpochOwner::Producer;
         match error {
             ResponseError::UnknownProducerId => {
-                // With a log start the numbers restart at 0. Without one, retention cannot be distinguished from loss,
-                // so the batch is only retried.
+                // Without the log start offset, retention cannot be told apart from data loss, so just retry. With it,
+                // the sequence restarts at 0.
                 if log_start.0 < 0 || batch.sequence_reset {
                     return true;
                 }
                 let state = self.partitions.get(partition);
                 let last_acked = state.and_then(|state| state.last_acked_offset);
-                // Loss ends a transaction; retention does not.
+                // Data loss fails a transaction; retention does not.
                 let restarts = own_epoch || last_acked.is_none_or(|last| last < log_start);
                 if restarts {
                     self.request_bump(partition);
@@ -290,9 +292,9 @@ impl Idempotence {
     }
 
     /// Resolves partitions with an expired batch once none of their batches is in flight. If the last assigned number
-    /// was acknowledged, the expired batch is in the log. Otherwise there is a gap, and the epoch must rise.
+    /// was acknowledged, the expired batch is in the log. Otherwise there is a gap, and the epoch must be bumped.
     ///
-    /// Returns true if the coordinator must raise it, after an abort.
+    /// Returns true if the coordinator must bump it, after an abort.
     pub(crate) fn resolve(&mut self) -> bool {
         let settled: Vec<TopicPartition> = self
             .unresolved
@@ -315,9 +317,9 @@ impl Idempotence {
         lost
     }
 
-    /// Renumbers batches through `rewrite` if an error requires it. If the producer owns its epoch, it raises the epoch
-    /// first, and the new identity and the affected partitions are returned. After the highest epoch, it needs a new
-    /// producer id instead.
+    /// Renumbers batches through `rewrite` if an error requires it. A producer that owns its epoch bumps it first; the
+    /// new identity and the affected partitions are then returned. If the epoch is exhausted, it needs a new producer
+    /// id instead.
     pub(crate) fn renumber(
         &mut self,
         rewrite: &mut Rewrite<'_>,
@@ -374,7 +376,7 @@ impl Idempotence {
         state.last_acked = None;
     }
 
-    /// Moves the batches after a refused one up (`adjustSequencesDueToFailedBatch`).
+    /// Shifts down the sequence numbers of the batches after a rejected one (`adjustSequencesDueToFailedBatch`).
     fn close(&mut self, gap: &Gap, rewrite: &mut Rewrite<'_>) {
         let (identity, _) = gap.sequence;
         let Some(state) = self.partitions.get_mut(&gap.partition) else { return };
@@ -394,7 +396,7 @@ impl Idempotence {
 /// The effect of a failed batch on the sequence numbers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum SequenceGap {
-    /// The broker refused the batch, so every later batch is out of order.
+    /// The broker rejected the batch, so every later batch is out of order.
     Left,
     /// Not known (the batch expired); see [`Idempotence::mark_unresolved`].
     Undecided,

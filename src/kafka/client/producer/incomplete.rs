@@ -1,10 +1,10 @@
-//! The batches that have not ended, and the memory that they hold (`IncompleteBatches`).
+//! The batches that are neither acknowledged nor failed, and the memory that they hold (`IncompleteBatches`).
 
 use super::batch::{BatchId, ProducerBatch};
 use crate::prelude::*;
 
-/// Oldest first. Batches are added at the end and most end in the order in which they began, so both are cheap among
-/// thousands.
+/// Sorted oldest first. Batches are added at the back and mostly complete from the front, so both stay cheap with
+/// thousands of batches.
 #[derive(Default)]
 pub(super) struct IncompleteBatches {
     batches: VecDeque<ProducerBatch>,
@@ -14,7 +14,7 @@ pub(super) struct IncompleteBatches {
 impl IncompleteBatches {
     fn find(&self, id: BatchId) -> Result<usize, usize> {
         match self.batches.front() {
-            // Mostly there are few batches, and it is about the oldest.
+            // Fast path: most lookups are for the oldest batch.
             Some(oldest) if oldest.id == id => Ok(0),
             _ => self.batches.binary_search_by_key(&id, |batch| batch.id),
         }

@@ -1,10 +1,10 @@
 //! The producer: partitioning, batching, sequence numbers, retries (`KafkaProducer` and its internals).
 //!
-//! [`Producer`] appends to the accumulator; one task turns batches into requests. All decisions are in types that never
-//! wait:
+//! [`Producer`] appends to the accumulator; one task turns batches into requests. The logic is in types that never
+//! block:
 //! - the accumulator decides which batches are due;
-//! - idempotence decides the sequence numbers;
-//! - `batches.rs` interprets the responses of Produce;
+//! - `idempotence` assigns sequence numbers;
+//! - `batches` handles Produce responses;
 //! - `transactions` decides what a transactional producer may do, and when its batches may be sent.
 
 mod accumulator;

@@ -1,15 +1,15 @@
-//! The partition of a record that names none, chosen as its client library chooses.
+//! The default partitioner of each client library.
 //!
 //! | library | with a key | without a key |
 //! |---|---|---|
-//! | java | murmur2(key) modulo partitions | stays for about `batch.size` bytes (KIP-480, KIP-794) |
-//! | kafka-python | as Java | another for each record |
-//! | librdkafka | CRC-32(key) modulo partitions; an empty key is none | stays for 10 ms |
-//! | kafkajs | as Java | the next one for each record |
+//! | java | murmur2(key) modulo partitions | sticky for about `batch.size` bytes (KIP-480, KIP-794) |
+//! | kafka-python | as Java | random for each record |
+//! | librdkafka | CRC-32(key) modulo partitions; an empty key counts as none | sticky for 10 ms |
+//! | kafkajs | as Java | round-robin |
 //!
-//! Each new partition for records without a key is drawn at random, in kafkajs only the first. kafkajs also chooses
-//! again for each retry. Departure: the adaptive part of KIP-794, which prefers brokers with shorter queues, is missing:
-//! `partitioner.adaptive.partitioning.enable` behaves as `false`.
+//! Each new partition for keyless records is chosen at random; kafkajs only chooses the first at random, and
+//! repartitions on every retry. Departure: the adaptive part of KIP-794, which prefers brokers with shorter queues, is
+//! not implemented, so `partitioner.adaptive.partitioning.enable` behaves as `false`.
 
 use rand::Rng as _;
 
@@ -53,7 +53,7 @@ pub(super) fn to_positive(number: i32) -> i32 {
 }
 
 /// Returns the partition of a record with this key (`BuiltInPartitioner.partitionForKey`); `None` if the library treats
-/// the key as missing. It changes with `partitions`, so adding partitions breaks the order by key.
+/// the key as missing. The result depends on the count in `partitions`, so adding partitions breaks per-key ordering.
 pub fn partition_for_key(library: ClientLibrary, key: &[u8], partitions: i32) -> Option<i32> {
     match library {
         ClientLibrary::Java | ClientLibrary::KafkaPython | ClientLibrary::Kafkajs => {
@@ -70,10 +70,10 @@ pub fn partition_for_key(library: ClientLibrary, key: &[u8], partitions: i32) ->
 /// How long records without a key stay on one partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Stay {
-    /// About this many.
+    /// For about this many bytes.
     Bytes(usize),
     OneRecord,
-    /// One record, and then the next partition.
+    /// For one record, advancing round-robin.
     OneRecordInTurn,
     For(Duration),
 }
@@ -88,7 +88,7 @@ pub(crate) struct StickyPartitioner {
     produced_bytes: usize,
 }
 
-/// The state of the partition's last batch. Leaving an open one would send a batch that is not full.
+/// The state of the partition's last batch. Switching away from an open one would send it partly filled.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum LastBatch {
     Open,
@@ -119,8 +119,8 @@ impl StickyPartitioner {
         }
     }
 
-    /// Counts appended bytes and changes the partition after `batch.size` of them. An open batch may fill up to twice
-    /// that, so that the change does not produce fractional batches.
+    /// Counts appended bytes, and switches partition after `batch.size` of them. The switch is deferred while the last
+    /// batch is open, up to twice that size, to avoid small batches.
     pub(crate) fn appended(
         &mut self,
         bytes: usize,
@@ -141,7 +141,7 @@ impl StickyPartitioner {
         }
     }
 
-    /// Returns the partition whose turn it is, and goes on to the next one.
+    /// Returns the current partition and advances to the next.
     pub(crate) fn take_turn(&mut self, partitions: &[PartitionMetadata]) -> i32 {
         let led = self.current.filter(|number| {
             partitions.get(*number as usize).is_some_and(|it| it.leader.is_some())
@@ -151,7 +151,8 @@ impl StickyPartitioner {
         number
     }
 
-    /// Chooses among the partitions with a known leader; if there is none, among all, and batches wait for a leader.
+    /// Picks among the partitions with a known leader. If there are none, picks among all, and the batch waits for a
+    /// leader.
     fn switch(&mut self, partitions: &[PartitionMetadata]) -> i32 {
         let random = match (self.stay, self.current) {
             (Stay::OneRecordInTurn, Some(last)) => last as usize + 1,

@@ -42,7 +42,7 @@ impl ProducerIdRequest {
             .with_producer_epoch(-1)
     }
 
-    /// Returns the producer's identity, `None` if the request must be repeated, or the error that stops the producer.
+    /// Returns the producer id and epoch, `None` if the request must be retried, or a fatal error.
     pub(crate) fn answered(
         &mut self,
         answer: Answer,

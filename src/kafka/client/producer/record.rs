@@ -9,7 +9,7 @@ use crate::prelude::*;
 #[allow(missing_docs)]
 pub struct ProducerRecord {
     pub topic: TopicName,
-    /// The partitioner chooses if `None`; otherwise the key does not matter.
+    /// An explicit partition, which overrides the key. If `None`, the partitioner chooses.
     pub partition: Option<i32>,
     pub key: Option<Bytes>,
     /// `None` is a tombstone in a compacted topic.
@@ -32,7 +32,7 @@ impl ProducerRecord {
         }
     }
 
-    /// Returns the largest size of a batch with only this record.
+    /// Returns an upper bound, in bytes, for a batch that holds only this record.
     pub(crate) fn upper_bound(&self) -> usize {
         BatchBuilder::upper_bound(self.key.as_deref(), self.value.as_deref(), &self.headers)
     }

@@ -1,6 +1,7 @@
-//! One turn of the producer's background task (`Sender`): answers, the producer's id, transactions, batches.
+//! One iteration of the producer's background task (`Sender`): handle responses, obtain a producer id, drive the
+//! transaction and send batches.
 //!
-//! Everything here runs under the producer's lock and never waits; the task is in `api.rs`.
+//! Everything here runs under the producer's lock and never blocks. The task itself is in `api.rs`.
 
 use super::{
     batches::Batches, idempotence::SentBatch, producer_id::ProducerIdRequest,
@@ -16,7 +17,7 @@ use crate::{
 pub(crate) enum Sent {
     Produce(Vec<SentBatch>),
     InitProducerId,
-    /// The one request of the transactions that is in flight.
+    /// The transactional request in flight; there is at most one.
     Transaction,
 }
 
@@ -65,7 +66,7 @@ impl Sender {
         self.fatal.as_ref()
     }
 
-    /// Runs one turn. Returns when the next one is due if nothing arrives before.
+    /// Runs one iteration, and returns when the next is due unless a response arrives first.
     pub(crate) fn run_once(&mut self, now: Instant) -> Instant {
         let next = self.turn(now);
         self.batches.accumulator.check_invariants();
@@ -133,7 +134,7 @@ impl Sender {
         }
     }
 
-    /// Requests a producer id if one is needed. Returns when to look again.
+    /// Requests a producer id if one is needed. Returns when to call again.
     fn request_producer_id(&mut self, now: Instant) -> Instant {
         let idempotence = self.batches.idempotence.as_ref();
         let has_none = idempotence.is_some_and(|idempotence| idempotence.identity().is_none());
@@ -154,8 +155,8 @@ impl Sender {
         Instant::FAR_FUTURE
     }
 
-    /// Lets the transactions send their next request. Batches wait for its answer, as in Kafka: then this returns when
-    /// to look again.
+    /// Sends the next transactional request. As in Kafka, batches wait while one is pending; in that case this returns
+    /// when to call again.
     fn run_transactions(&mut self, now: Instant) -> Option<Instant> {
         let failures = self.batches.take_failures();
         let transactions = self.transactions.as_mut()?;
@@ -226,7 +227,7 @@ impl Sender {
         Progress::Some
     }
 
-    /// Ends a closing producer when all its records are delivered and its transaction has ended. Returns when to look
+    /// Finishes closing the producer once all records are delivered and its transaction has ended. Returns when to call
     /// again.
     fn close_if_done(&mut self, now: Instant) -> Instant {
         let drained = !self.batches.accumulator.has_incomplete() && !self.cluster.has_in_flight();

@@ -1,4 +1,4 @@
-//! Accumulator and idempotence together, over random responses: order, single resolution, memory.
+//! The accumulator and idempotence together, under random responses: ordering, exactly-once completion and memory.
 
 use std::{pin::pin, task::Context};
 
@@ -239,7 +239,7 @@ impl Rig {
         }
     }
 
-    /// Gives the oldest request its result, because connections keep their order.
+    /// Completes the oldest request, because a connection's responses arrive in order.
     fn tell(&mut self, fortune: Fortune) {
         let Some((sent, bytes)) = self.wire.pop_front() else { return };
         let answer = match fortune {
@@ -352,14 +352,14 @@ fn an_epoch_bump_renumbers_queued_batches_from_0() {
     assert_eq!(sequence.0, 0);
 }
 
-/// The transaction is lost, but it can be aborted soon only if its other batches are accepted.
+/// The transaction has failed, but it can only be aborted promptly if its other batches are accepted.
 #[test]
 fn later_batches_of_a_transaction_move_up_when_one_is_refused() {
     let mut rig = Rig::new(EpochOwner::Coordinator, RenumberedBatches::OfThePartition);
     rig.send_records(60);
     let sent: Vec<_> = rig.wire.iter().map(|(sent, _)| (sent.id, sent.count)).collect();
     assert!(sent.len() >= 4, "several batches are in flight");
-    // The first two are refused together. The broker finds the others out of order.
+    // The first two are rejected together. The broker finds the others out of order.
     for (sent, _) in std::mem::take(&mut rig.wire).into_iter().take(2) {
         rig.failed(sent.id, ResponseError::InvalidRecord);
     }
@@ -379,7 +379,7 @@ fn later_batches_of_a_transaction_move_up_when_one_is_refused() {
     }
 }
 
-/// Loses a batch in partition 0, while the leader of partition 1 has appended a batch but its answer is lost.
+/// Loses a batch in partition 0, while the leader of partition 1 has appended a batch but its response is lost.
 fn numbers_in_another_partition(renumbered: RenumberedBatches) -> (i16, i32) {
     let mut rig = Rig::new(EpochOwner::Producer, renumbered);
     rig.metadata = metadata(2);

@@ -2,8 +2,8 @@
 
 use crate::prelude::*;
 
-/// Tasks that wait for metadata, for memory, for a transaction or for the end of the producer. All of them look again
-/// after each change.
+/// Tasks that are blocked on metadata, memory, a transaction or `close`. Every change wakes all of them, and each
+/// rechecks its condition.
 #[derive(Default)]
 pub(crate) struct Waiters(Vec<Waker>);
 

@@ -1,4 +1,4 @@
-//! The calls of a share consumer's program.
+//! The share consumer's public API.
 
 use rand::RngExt;
 use retrial_config::ConsumerConfig;
@@ -22,12 +22,12 @@ use crate::{
 pub struct ShareConsumer {
     clock: Arc<dyn Clock>,
     core: Arc<Lock<Core>>,
-    /// The records of the last poll that are not committed, each with the program's word on it.
+    /// The uncommitted records of the last poll, each with the application's acknowledgement, if any.
     in_hand: Vec<(ShareRecord, Option<Settlement>)>,
 }
 
 impl ShareConsumer {
-    /// Returns a consumer that has subscribed to the topics, and joins its group.
+    /// Creates a consumer, subscribes to the topics and starts joining the group.
     pub fn new(
         env: &Env,
         bootstrap: &[Address],
@@ -74,7 +74,8 @@ impl ShareConsumer {
     /// Commits the records of the last poll, and returns the next ones.
     ///
     /// # Errors
-    /// With `share.acknowledgement.mode=explicit`, if the program has not acknowledged all records of the last poll.
+    /// With `share.acknowledgement.mode=explicit`, `IllegalState` if the application has not acknowledged all records
+    /// of the last poll.
     pub async fn poll(&mut self, timeout: Duration) -> Result<Vec<ShareRecord>> {
         self.commit_async();
         if !self.in_hand.is_empty() {
@@ -101,7 +102,7 @@ impl ShareConsumer {
         Ok(records)
     }
 
-    /// Notes the program's word on a record of the last poll. The next poll or commit sends it.
+    /// Acknowledges a record of the last poll. The next poll or commit sends the acknowledgement.
     pub fn acknowledge(&mut self, partition: &TopicPartition, offset: Offset, how: Settlement) {
         let mut in_hand = self.in_hand.iter_mut();
         let found = in_hand.find(|(it, said)| {
@@ -112,20 +113,21 @@ impl ShareConsumer {
         }
     }
 
-    /// Sends the acknowledgements. In the implicit mode that accepts all records of the last poll.
+    /// Sends the acknowledgements without waiting. In implicit mode, this accepts all records of the last poll.
     pub fn commit_async(&mut self) {
         let is_explicit = self.core.lock().config.share.is_explicit;
         self.hand_over((!is_explicit).then_some(Settlement::Accepted));
     }
 
-    /// Does the same, and waits for the answers. As in Java, a refused acknowledgement is no exception.
+    /// Like [`Self::commit_async`], but waits for the responses. As in Java, a rejected acknowledgement is not an error
+    /// of the call.
     pub async fn commit_sync(&mut self) {
         self.commit_async();
         let timeout = self.core.lock().config.default_api_timeout;
         self.wait(timeout, Core::is_acknowledged).await;
     }
 
-    /// Sends explicit acknowledgements, gives all other records back, and leaves the group.
+    /// Sends explicit acknowledgements, releases all other records and leaves the group.
     pub async fn close(mut self, timeout: Duration) {
         self.hand_over(None);
         self.core.lock().lifecycle = Lifecycle::Closing;
@@ -136,7 +138,8 @@ impl ShareConsumer {
         core.events.emit(|| ClientEvent::LeftGroup { reason: LeaveReason::Closed });
     }
 
-    /// Gives the task the acknowledged records. `otherwise` counts for those on which the program has said nothing.
+    /// Passes acknowledgements to the background task. `otherwise` applies to records that the application has not
+    /// acknowledged.
     fn hand_over(&mut self, otherwise: Option<Settlement>) {
         let mut core = self.core.lock();
         self.in_hand.retain(|(ShareRecord { partition, record, topic, broker }, said)| {

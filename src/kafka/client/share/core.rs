@@ -1,4 +1,4 @@
-//! The state of a share consumer, and one turn of its task (`ShareConsumeRequestManager`).
+//! The state of a share consumer, and one iteration of its background task (`ShareConsumeRequestManager`).
 
 use std::task::Context;
 
@@ -23,9 +23,9 @@ const WITH_MODE: VersionRange = VersionRange { min: 2, max: 2 };
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lifecycle {
     Open,
-    /// The member ends its sessions.
+    /// The member is closing its share sessions.
     Closing,
-    /// Its last heartbeat is on its way.
+    /// Its leave heartbeat is in flight.
     Leaving,
     Closed,
 }
@@ -35,22 +35,22 @@ pub(super) struct Core {
     pub cluster: Cluster<Purpose>,
     pub membership: Membership,
     pub sessions: SortedMap<BrokerId, Session>,
-    /// The records of each answer and partition that the program has not got yet.
+    /// Fetched records not yet returned to the application, grouped by response and partition.
     pub buffer: VecDeque<Vec<ShareRecord>>,
-    /// True from a poll that finds no records until some come.
+    /// True from a poll that finds the buffer empty until records arrive.
     pub wants_records: bool,
     /// The error for the next poll.
     pub error: Option<ClientError>,
     pub lifecycle: Lifecycle,
     pub events: Events,
-    /// The partitions that were reported last.
+    /// The assignment last reported as an event.
     pub announced: Vec<TopicPartition>,
     pub task: Waker,
     pub program: Waker,
 }
 
 impl Core {
-    /// Handles answers and sends what is due. Returns when to run again.
+    /// Handles responses and sends the requests that are due. Returns when to run again.
     pub(super) fn turn(&mut self, cx: &mut Context<'_>, now: Instant) -> Instant {
         self.cluster.poll(cx, now);
         while let Some(Event { context, answer }) = self.cluster.next_event() {
@@ -150,7 +150,8 @@ impl Core {
         Instant::FAR_FUTURE
     }
 
-    /// Ends a request of a session. Returns its response and its acknowledgements, unless it failed as a whole.
+    /// Completes a session's request. Returns its response and the acknowledgements that it carried, or `None` after a
+    /// top-level error.
     fn end_request<M: Codec>(
         &mut self,
         broker: BrokerId,
@@ -217,7 +218,7 @@ impl Core {
         });
     }
 
-    /// True if no acknowledgement waits for its request or its answer.
+    /// True if no acknowledgement is queued or in flight.
     pub(super) fn is_acknowledged(&self) -> bool {
         self.sessions
             .values()
@@ -234,7 +235,7 @@ fn with_limits(mut request: ShareFetchRequest, config: &ConsumerConfig) -> Share
     request.with_unknown_tagged_fields(ACQUIRE_MODE.of(config.share.limits_records.into()))
 }
 
-/// Reports how acknowledgements have ended, as Java's `AcknowledgementCommitCallback` does.
+/// Reports the outcome of acknowledgements, as Java's `AcknowledgementCommitCallback` does.
 fn report(events: &Events, sent: Acknowledgements, result: impl Fn(Place) -> Result<()>) {
     for (place, (partition, all)) in sent {
         let outcome = result(place).map_or_else(|error| error.outcome(), |()| Outcome::Ok);

@@ -1,4 +1,4 @@
-//! A member's share session with one broker (`ShareSessionHandler`), and the records that it brings.
+//! A member's share session with one broker (`ShareSessionHandler`), and the records acquired through it.
 
 use kafka_protocol::messages::{
     share_acknowledge_request::{self as acknowledge, AcknowledgePartition, AcknowledgeTopic},
@@ -15,13 +15,13 @@ use crate::{consumer::ConsumerRecord, prelude::*};
 pub(super) const OPENING: i32 = 0;
 pub(super) const CLOSING: i32 = -1;
 
-/// A partition by its topic's id.
+/// A topic id and a partition index.
 pub(super) type Place = (Uuid, i32);
-/// The program's word on each record, by partition.
+/// The acknowledgement type of each record, by partition.
 pub(super) type Acknowledgements =
     SortedMap<Place, (TopicPartition, SortedMap<Offset, Settlement>)>;
 
-/// The request to which an answer belongs.
+/// Identifies the request that a response belongs to.
 pub(super) enum Purpose {
     Coordinator,
     Heartbeat,
@@ -30,7 +30,7 @@ pub(super) enum Purpose {
     Acknowledge(BrokerId),
 }
 
-/// A record that is locked for this member.
+/// A record that this member has acquired.
 #[derive(Clone, Debug)]
 #[allow(missing_docs)]
 pub struct ShareRecord {
@@ -45,16 +45,16 @@ pub struct ShareRecord {
 pub(super) struct Session {
     /// The epoch of the next request.
     pub epoch: i32,
-    /// The partitions that the broker knows.
+    /// The partitions in the broker's session.
     partitions: SortedSet<Place>,
     pub unsent: Acknowledgements,
-    /// The acknowledgements in the request that is on its way; `None` without such a request.
+    /// The acknowledgements of the request in flight; `None` if there is no such request.
     pub sent: Option<Acknowledgements>,
-    /// No fetch is sent before this, after an error.
+    /// The end of the fetch backoff after an error.
     pub pause_until: Instant,
 }
 
-/// Returns acknowledgements as the message in that module has them: a batch for neighbours of one type.
+/// Encodes acknowledgements as `$module`'s batches, one per run of consecutive offsets of the same type.
 macro_rules! batches {
     ($module:ident, $offsets:expr) => {{
         let all: Vec<(i64, Settlement)> = $offsets.iter().map(|(at, how)| (at.0, *how)).collect();
@@ -79,7 +79,7 @@ fn type_of(how: Settlement) -> i8 {
 }
 
 impl Session {
-    /// Returns the next ShareFetch, which has the changes of the partitions and all acknowledgements.
+    /// Builds the next ShareFetch, with the added and removed partitions and all pending acknowledgements.
     pub(super) fn fetch(&mut self, wanted: SortedSet<Place>) -> ShareFetchRequest {
         let sent = std::mem::take(&mut self.unsent);
         let mut request = ShareFetchRequest::default().with_share_session_epoch(self.epoch);
@@ -117,13 +117,13 @@ impl Session {
         request.with_share_session_epoch(self.epoch)
     }
 
-    /// Goes on after an answer.
+    /// Advances the session epoch after a response.
     pub(super) fn advance(&mut self) {
         self.epoch =
             if self.epoch == CLOSING { OPENING } else { self.epoch.checked_add(1).unwrap_or(1) };
     }
 
-    /// Begins again after an error. The broker has given the member's records to others, or will do so.
+    /// Resets the session after an error. The broker has released the member's records, or will do so.
     pub(super) fn reset(&mut self) {
         self.epoch = OPENING;
         self.partitions = SortedSet::new();

@@ -1,4 +1,4 @@
-//! Settings of `consumer.properties` that are the consumer's own.
+//! Consumer-specific settings (`ConsumerConfig`).
 
 use super::{BOOLEAN, TEXT, int, list_of, one_of};
 

@@ -1,4 +1,4 @@
-//! Settings of `producer.properties` that are the producer's own.
+//! Producer-specific settings (`ProducerConfig`).
 
 use super::{BOOLEAN, TEXT, int, int_to, long, one_of};
 

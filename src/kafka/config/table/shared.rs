@@ -1,5 +1,4 @@
-//! Settings of TLS, SASL and others that brokers and clients share, with the same type, default and meaning. Those of
-//! TLS have their effect with `retrial serve` alone.
+//! TLS, SASL and other settings that brokers and clients share. The TLS settings take effect only in `retrial serve`.
 
 use super::{
     ANY_INT, ANY_LONG, BOOLEAN, CLASS, DOUBLE, Kind, LIST, PASSWORD, TEXT, int_to, list_of, one_of,

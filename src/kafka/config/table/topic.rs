@@ -1,4 +1,4 @@
-//! Settings of topics. The broker's default counts for a missing one (see `views/topic.rs`).
+//! Topic settings. One that is not set falls back to the broker's default (see `views/topic.rs`).
 
 use super::{BOOLEAN, LIST, double, int, int_to, list_of, long, one_of};
 

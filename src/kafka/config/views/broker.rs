@@ -14,7 +14,7 @@ use super::{
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct BrokerConfig {
-    /// The given settings, for descriptions.
+    /// The raw settings, for DescribeConfigs.
     pub settings: Settings,
     pub num_partitions: i32,
     pub default_replication_factor: i16,
@@ -40,58 +40,58 @@ pub struct BrokerConfig {
     pub share: super::ShareConfig,
     /// `message.max.bytes` and the other log defaults that topics may override.
     pub topic_defaults: TopicConfig,
-    /// `fetch.max.bytes` of the broker: limits the clients' value.
+    /// The broker's `fetch.max.bytes`, which caps the value in a request.
     pub fetch_max_bytes: usize,
     /// `max.incremental.fetch.session.cache.slots`.
     pub max_fetch_sessions: usize,
     pub socket_request_max_bytes: usize,
     pub max_connections: usize,
-    /// The connections that the process has files for. `max.connections` counts only up to here.
+    /// The number of connections that the file descriptor limit allows. It caps `max.connections`.
     pub connection_files: usize,
-    /// New connections a second; `None` for no limit.
+    /// New connections per second; `None` for no limit.
     pub max_connection_rate: Option<u32>,
-    /// Partitions in one response to DescribeTopicPartitions.
+    /// The maximum number of partitions in one DescribeTopicPartitions response.
     pub max_request_partitions: usize,
     pub max_connections_per_ip: usize,
-    /// By address.
+    /// Connection limits by IP address.
     pub max_connections_per_ip_overrides: SortedMap<String, usize>,
     /// `None` for no limit.
     pub queued_max_request_bytes: Option<usize>,
     pub connections_max_idle: Duration,
     pub producer_id_expiration: Duration,
-    /// How often logs look for producers that have expired.
+    /// How often logs remove expired producer state.
     pub producer_id_expiration_check_interval: Duration,
     pub cleaner_enabled: bool,
     /// How long the log cleaner sleeps if no log needs compaction.
     pub cleaner_backoff: Duration,
-    /// Bytes for the keys of one cleaning, and the share of them that may be used.
+    /// The size in bytes of the cleaner's offset map, and its maximum load factor.
     pub cleaner_dedupe_bytes: u64,
     pub cleaner_load_factor: f64,
     pub cleaner_io_bytes: u64,
-    /// Bytes that compaction reads and writes in a second.
+    /// The cleaner's I/O limit, in bytes per second.
     pub cleaner_rate: f64,
-    /// How long the periodic tasks on logs wait after a start.
+    /// The delay after startup before periodic log tasks first run.
     pub log_initial_task_delay: Duration,
     /// How often retention is applied.
     pub log_retention_check_interval: Duration,
-    /// How often `flush.ms` is looked at, which is never by default.
+    /// How often logs are checked against `flush.ms`; never by default.
     pub flush_check_interval: Duration,
     /// How often recovery points and high watermarks are written.
     pub flush_offset_checkpoint_interval: Duration,
     /// How often log start offsets are written.
     pub flush_start_offset_checkpoint_interval: Duration,
-    /// How long a leader may hold back its response to a follower's fetch.
+    /// How long a leader may delay its response to a follower's fetch (`replica.fetch.wait.max.ms`).
     pub replica_fetch_wait: Duration,
     pub replication: ReplicationConfig,
     pub quorum: QuorumTimes,
     pub metadata_log: MetadataLogConfig,
-    /// How often preferred replicas become leaders again; `None` for never.
+    /// How often preferred leader elections run; `None` if they are disabled.
     pub leader_balance_interval: Option<Duration>,
     /// How often the broker sends a heartbeat to the controller.
     pub broker_heartbeat_interval: Duration,
     /// The time without a heartbeat after which the controller fences a broker.
     pub broker_session_timeout: Duration,
-    /// The time after which a broker that no controller has registered stops.
+    /// How long a starting broker tries to register with the controller before it exits.
     pub initial_registration_timeout: Duration,
     /// True if a broker moves its leaderships to other brokers before it stops.
     pub controlled_shutdown: bool,
@@ -122,7 +122,10 @@ impl QuorumTimes {
 }
 
 impl BrokerConfig {
-    /// Refuses the settings with which Kafka's broker would not start.
+    /// Builds the view.
+    ///
+    /// # Errors
+    /// For the settings with which Kafka's broker would not start.
     pub fn from_settings(settings: &Settings) -> Result<Self, Vec<ConfigError>> {
         check(settings)?;
         let topic_defaults = TopicConfig::of_broker(settings);
@@ -199,7 +202,7 @@ impl BrokerConfig {
     }
 }
 
-/// Refuses settings that contradict each other.
+/// Rejects settings that contradict each other.
 fn check(settings: &Settings) -> Result<(), Vec<ConfigError>> {
     let min = "group.min.session.timeout.ms";
     let max = "group.max.session.timeout.ms";

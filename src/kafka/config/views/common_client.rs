@@ -17,7 +17,7 @@ pub struct CommonClientConfig {
     /// Departure: it does not grow with repeated failures.
     pub connection_setup_timeout: Duration,
     pub metadata_max_age: Duration,
-    /// True if a client without a reachable broker starts over with the bootstrap addresses (KIP-899).
+    /// True if a client that can reach no known broker falls back to the bootstrap addresses (KIP-899).
     pub rebootstraps: bool,
 }
 

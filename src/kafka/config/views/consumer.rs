@@ -32,7 +32,7 @@ pub enum AssignorKind {
 pub enum GroupProtocol {
     /// All members join each generation, and one of them assigns the partitions.
     Classic,
-    /// The coordinator assigns the partitions, and tells each member in the answers to its heartbeats (KIP-848).
+    /// The coordinator computes the assignment and delivers it in heartbeat responses (KIP-848).
     Consumer,
 }
 
@@ -66,12 +66,12 @@ pub enum IsolationLevel {
 }
 
 impl IsolationLevel {
-    /// Reads the number in a request.
+    /// Converts from the wire value.
     pub fn of_id(id: i8) -> Self {
         if id == 1 { IsolationLevel::ReadCommitted } else { IsolationLevel::ReadUncommitted }
     }
 
-    /// Returns the number in requests.
+    /// Returns the wire value.
     pub fn id(self) -> i8 {
         match self {
             IsolationLevel::ReadUncommitted => 0,
@@ -87,7 +87,7 @@ pub struct ConsumerConfig {
     pub group_id: Option<String>,
     pub group_instance_id: Option<String>,
     pub group_protocol: GroupProtocol,
-    /// The coordinator's assignor for which a member of KIP-848 asks.
+    /// `group.remote.assignor`: the server-side assignor that a KIP-848 member requests.
     pub remote_assignor: Option<String>,
     pub client_rack: String,
     pub enable_auto_commit: bool,
@@ -129,7 +129,10 @@ impl ConsumerConfig {
             || self.assignors.iter().all(|kind| *kind == AssignorKind::CooperativeSticky)
     }
 
-    /// Refuses the settings that Kafka's constructor refuses with `ConfigException`.
+    /// Builds the view.
+    ///
+    /// # Errors
+    /// For the settings that the client library's constructor rejects, as with Java's `ConfigException`.
     pub fn from_settings(settings: &Settings) -> Result<Self, Vec<ConfigError>> {
         let group_protocol = protocol(settings)?;
         let heartbeat = "heartbeat.interval.ms";
@@ -202,7 +205,7 @@ fn offset_reset(settings: &Settings) -> OffsetReset {
     }
 }
 
-/// Returns the group protocol. Refuses the settings of the other one (`checkUnsupportedConfigsPostProcess`).
+/// Returns the group protocol. Rejects the settings of the other one (`checkUnsupportedConfigsPostProcess`).
 fn protocol(settings: &Settings) -> Result<GroupProtocol, Vec<ConfigError>> {
     const NAME: &str = "group.protocol";
     let protocol = GroupProtocol::named(settings.text(NAME));
@@ -227,7 +230,7 @@ fn protocol(settings: &Settings) -> Result<GroupProtocol, Vec<ConfigError>> {
     conflict(&names, reason)
 }
 
-/// Refuses what only the consumer's library refuses, and settings that it does not have.
+/// Applies library-specific validation, and rejects settings that the library does not have.
 fn of_library(settings: &Settings, protocol: GroupProtocol) -> Result<(), Vec<ConfigError>> {
     let library = settings.library();
     let store = "enable.auto.offset.store";

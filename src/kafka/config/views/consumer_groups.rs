@@ -1,4 +1,4 @@
-//! Settings of groups of the new protocol (`group.consumer.*`).
+//! Broker settings for KIP-848 consumer groups (`group.consumer.*`).
 
 use std::time::Duration;
 
@@ -15,17 +15,17 @@ pub enum MigrationPolicy {
 }
 
 impl MigrationPolicy {
-    /// True if a classic group may become one of the new protocol.
+    /// True if a classic group may be converted to the consumer protocol.
     pub fn allows_upgrade(self) -> bool {
         matches!(self, MigrationPolicy::Bidirectional | MigrationPolicy::Upgrade)
     }
 
-    /// True if a group of the new protocol may become a classic one.
+    /// True if a consumer protocol group may be converted to a classic one.
     pub fn allows_downgrade(self) -> bool {
         matches!(self, MigrationPolicy::Bidirectional | MigrationPolicy::Downgrade)
     }
 
-    /// True if classic members may join a group of the new protocol.
+    /// True if classic members may join a consumer protocol group.
     pub fn allows_mixing(self) -> bool {
         self != MigrationPolicy::Disabled
     }
@@ -46,7 +46,10 @@ pub struct ConsumerGroupSettings {
 }
 
 impl ConsumerGroupSettings {
-    /// Checks a group's `own` settings against the limits of its `broker`. The error is Kafka's message.
+    /// Checks a group's `own` settings against the limits of its `broker`.
+    ///
+    /// # Errors
+    /// Kafka's message for the first value that is out of range.
     pub fn check(own: &Settings, broker: &Settings) -> Result<(), String> {
         for time in ["assignment.interval.ms", "heartbeat.interval.ms", "session.timeout.ms"] {
             let name = format!("consumer.{time}");

@@ -1,8 +1,9 @@
-//! Behaviour of Kafka's consumers in earlier releases, as named choices.
+//! Switches that reproduce historical bugs of Kafka's consumers.
 
 use serde::{Deserialize, Serialize};
 
-/// The choices for consumers, written as `truncation-detection = "off"`. The default is the present behaviour.
+/// The consumer's historical bug switches, written as `truncation-detection = "off"`. The defaults are the current
+/// behaviour.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
 #[allow(missing_docs)]
@@ -12,36 +13,36 @@ pub struct ConsumerPolicy {
     pub truncation_detection: TruncationDetection,
 }
 
-/// The members that `cooperative-sticky` believes when they say which partitions they have.
+/// Whose owned partitions the `cooperative-sticky` assignor trusts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum OwnedPartitions {
-    /// All. If two claim a partition, the later generation has it.
+    /// Every member's. If two members claim a partition, the higher generation wins.
     #[default]
     PerPartitionGeneration,
-    /// Only those that have got the assignment of the latest generation (KAFKA-14639).
+    /// Only those of members that received the latest generation's assignment (KAFKA-14639).
     MaxGenerationOnly,
 }
 
-/// The fate of an offset that a program stores for a partition that it does not have any more.
+/// What happens to an offset that the application stores for a partition that has been revoked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LateStoredOffsets {
-    /// The client refuses it.
+    /// The client rejects it.
     #[default]
     Refused,
-    /// The client commits it when the partition comes back, as librdkafka did before 1.9.
+    /// The client commits it if the partition is assigned again, as librdkafka did before 1.9.
     Kept,
 }
 
-/// Whether a consumer asks a new leader if its log still has the records before the position.
+/// Whether a consumer validates its position with a new leader, to detect log truncation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TruncationDetection {
-    /// It asks.
+    /// It validates with OffsetForLeaderEpoch (KIP-320).
     #[default]
     #[serde(rename = "kip-320")]
     Kip320,
-    /// It knows no leader epochs, as before 2.3.
+    /// It ignores leader epochs, as before Kafka 2.3.
     Off,
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::super::settings::{ConfigError, Settings, conflict};
 
-/// The sizes and times of the metadata log and of its snapshots.
+/// Size and time limits of the metadata log and its snapshots.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct MetadataLogConfig {
@@ -20,7 +20,7 @@ pub struct MetadataLogConfig {
     pub retention: Option<Duration>,
     /// How often an idle controller writes a no-op record.
     pub no_op_interval: Option<Duration>,
-    /// The most that one Fetch and one FetchSnapshot of the quorum request.
+    /// The maximum bytes that one quorum Fetch, and one FetchSnapshot, requests.
     pub fetch_max_bytes: i32,
     pub fetch_snapshot_max_bytes: i32,
 }

@@ -9,7 +9,7 @@ use super::super::{
     settings::{ConfigError, Settings, conflict},
 };
 
-/// `acks`: the replicas that must have a batch before its producer gets an answer.
+/// `acks`: which replicas must have a batch before the leader acknowledges it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum Acks {
@@ -29,8 +29,8 @@ impl Acks {
     }
 }
 
-/// Former behaviour of Kafka's producer, written as `in-flight-limit = "per-connection"`. The default is the present
-/// behaviour.
+/// The producer's historical bug switches, written as `in-flight-limit = "per-connection"`. The defaults are the
+/// current behaviour.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
 #[allow(missing_docs)]
@@ -45,20 +45,20 @@ pub struct ProducerPolicy {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum InFlightLimit {
-    /// Also the requests of a partition: its next batch waits until the previous one is answered or given up, even if
-    /// the leader changes.
+    /// The limit also applies per partition: the next batch waits until the previous one is acknowledged or has failed,
+    /// even across a leader change.
     #[default]
     PerPartition,
-    /// Only the requests of a connection, as before 0.10 (KAFKA-3197). If the leader changes, the partition's next
-    /// batch overtakes the one that waits for the former leader.
+    /// The limit applies only per connection, as before Kafka 0.10 (KAFKA-3197). After a leader change, a partition's
+    /// next batch can overtake the one still in flight to the old leader.
     PerConnection,
 }
 
-/// The batches that an idempotent producer renumbers when it raises its epoch.
+/// Which batches get new sequence numbers when an idempotent producer bumps its epoch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RenumberedBatches {
-    /// Those of the partition with the gap. The others keep their numbers, so that their leaders recognise them.
+    /// Only those of the partition with the gap. The others keep theirs, so their leaders can still deduplicate them.
     #[default]
     OfThePartition,
     /// Those of all partitions, as in librdkafka (confluentinc/librdkafka#4953).
@@ -72,18 +72,18 @@ pub enum TransactionProtocol {
     /// The cluster's feature `transaction.version` decides.
     #[default]
     OfTheCluster,
-    /// Version 1, which all clients before 4.0 speak (KIP-890).
+    /// Always version 1, as in all clients before Kafka 4.0 (KIP-890).
     V1,
 }
 
-/// The condition under which a group accepts the offsets of a transaction.
+/// How a group coordinator fences transactional offset commits from zombies.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum OffsetFencing {
-    /// They come from a current member of the group.
+    /// By member id and generation: the commit must come from a current member (KIP-447).
     #[default]
     ByGeneration,
-    /// They come from the newest producer with its `transactional.id`, as before 2.5 (KIP-447).
+    /// Only by the producer epoch of the `transactional.id`, as before Kafka 2.5.
     ByProducerEpoch,
 }
 
@@ -98,7 +98,7 @@ pub struct ProducerConfig {
     pub batch_size: usize,
     pub linger: Duration,
     pub buffer_memory: usize,
-    /// The number of records in the buffer at which librdkafka refuses another.
+    /// `queue.buffering.max.messages`: the number of buffered records at which librdkafka rejects further sends.
     pub max_buffered: Option<usize>,
     pub max_block: Duration,
     pub max_request_size: usize,
@@ -109,14 +109,17 @@ pub struct ProducerConfig {
     pub transactional_id: Option<String>,
     pub transaction_timeout: Duration,
     pub library: ClientLibrary,
-    /// Not a setting of Kafka: the present behaviour unless a trial sets another.
+    /// Historical bug switches, which only a trial sets. Not a Kafka setting.
     pub policy: ProducerPolicy,
 }
 
 const TRANSACTIONAL_ID: &str = "transactional.id";
 
 impl ProducerConfig {
-    /// Refuses the settings that Kafka's constructor refuses with `ConfigException`.
+    /// Builds the view.
+    ///
+    /// # Errors
+    /// For the settings that the client library's constructor rejects, as with Java's `ConfigException`.
     pub fn from_settings(settings: &Settings) -> Result<Self, Vec<ConfigError>> {
         let acks = match settings.text("acks") {
             "0" => Acks::None,
@@ -149,7 +152,7 @@ impl ProducerConfig {
     }
 }
 
-/// True if the producer was asked to be idempotent, by a setting or by its transactions.
+/// True if idempotence is enabled, directly or by `transactional.id`.
 fn asks_for_idempotence(settings: &Settings) -> bool {
     settings.boolean("enable.idempotence") || !settings.text(TRANSACTIONAL_ID).is_empty()
 }
@@ -165,7 +168,7 @@ fn max_in_flight(settings: &Settings) -> usize {
     }
 }
 
-/// Returns how often a batch is sent again. An idempotent producer of kafkajs has no limit by default.
+/// Returns the maximum number of retries. An idempotent kafkajs producer has no limit by default.
 fn retries(settings: &Settings) -> u32 {
     const NAME: &str = "retries";
     match settings.library() {
@@ -211,7 +214,7 @@ fn idempotence(
         let problem = "retries must be greater than 0 when enable.idempotence = true";
         problems.push(("retries", problem));
     }
-    // Kafka refuses this conflict even if idempotence is only the default.
+    // Kafka rejects this conflict even if idempotence is only the default.
     let too_many = max_in_flight > 5;
     if too_many {
         problems.push((
@@ -232,7 +235,7 @@ fn idempotence(
     Err(conflicts.collect())
 }
 
-/// Returns false, or refuses the settings if the producer has transactions, which need idempotence.
+/// Returns false, or an error if the producer is transactional, because transactions require idempotence.
 fn without_idempotence(settings: &Settings) -> Result<bool, Vec<ConfigError>> {
     if settings.text(TRANSACTIONAL_ID).is_empty() {
         return Ok(false);
@@ -243,8 +246,9 @@ fn without_idempotence(settings: &Settings) -> Result<bool, Vec<ConfigError>> {
     )
 }
 
-/// Returns the delivery timeout (`KafkaProducer.configureDeliveryTimeout`). A value that is too short is an error if it
-/// was set; the default grows. Other libraries accept it, and cut the last request short.
+/// Returns the delivery timeout (`KafkaProducer.configureDeliveryTimeout`). If it is below `linger.ms +
+/// request.timeout.ms`, an explicit value is an error and the default is raised. librdkafka and kafkajs accept such a
+/// value, and time the last request out early.
 fn delivery_timeout(settings: &Settings) -> Result<Duration, Vec<ConfigError>> {
     const NAME: &str = "delivery.timeout.ms";
     let given = settings.millis(NAME);
@@ -267,13 +271,13 @@ fn delivery_timeout(settings: &Settings) -> Result<Duration, Vec<ConfigError>> {
     }
 }
 
-/// Returns how long a send of kafkajs lasts at most. It ends after its last retry, and not at a time.
+/// Returns an upper bound for a kafkajs send, which is limited by its retries rather than by a timeout.
 fn kafkajs_longest_send(settings: &Settings) -> Duration {
     let attempt = settings.millis("request.timeout.ms") + settings.millis("retry.backoff.max.ms");
     attempt.saturating_mul(retries(settings).saturating_add(1))
 }
 
-/// Returns librdkafka's `message.timeout.ms`. By default it is no longer than a transaction
+/// Returns librdkafka's `message.timeout.ms`. The default is capped at the transaction timeout
 /// (`rd_kafka_topic_conf_finalize`).
 fn librdkafkas_delivery_timeout(
     settings: &Settings,

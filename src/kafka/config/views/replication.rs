@@ -8,7 +8,7 @@ use super::super::settings::{ConfigError, Settings};
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ReplicationConfig {
     pub fetch_min_bytes: i32,
-    /// For one partition; the next field is for all together.
+    /// The limit per partition; `fetch_response_max_bytes` limits the whole response.
     pub fetch_max_bytes: i32,
     pub fetch_response_max_bytes: i32,
     pub fetch_backoff: Duration,

@@ -7,7 +7,7 @@ use retrial_types::SortedMap;
 use super::{super::settings::Settings, consumer::IsolationLevel};
 
 const RESET: &str = "share.auto.offset.reset";
-/// The settings of a group that the broker bounds, without `share.` before them.
+/// The group settings that the broker limits, without their `share.` prefix.
 const BOUNDED: [&str; 6] = [
     "assignment.interval.ms",
     "delivery.count.limit",
@@ -21,9 +21,9 @@ const BOUNDED: [&str; 6] = [
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct ShareConfig {
-    /// The settings of a group that has none of its own.
+    /// The defaults for groups.
     pub group: ShareGroupConfig,
-    /// The least and the most that a group may set, in the order of [`BOUNDED`].
+    /// The minimum and maximum that a group may set, in the order of [`BOUNDED`].
     bounds: [[i64; 2]; 6],
     pub max_size: usize,
     pub max_sessions: usize,
@@ -47,9 +47,9 @@ pub struct ShareGroupConfig {
     pub heartbeat_interval: Duration,
     pub assignment_interval: Duration,
     pub lock_duration: Duration,
-    /// How often a record is delivered at most.
+    /// The maximum number of delivery attempts per record.
     pub delivery_limit: i16,
-    /// The offsets of a partition that may be in flight, from the first unfinished one on.
+    /// The maximum number of in-flight records per partition, counted from the share-partition start offset.
     pub max_locks: i64,
     pub may_renew: bool,
     pub isolation: IsolationLevel,
@@ -111,8 +111,10 @@ impl ShareConfig {
         }
     }
 
-    /// Checks a group's own settings against the bounds of the broker. The error has the setting's name and Kafka's
-    /// message.
+    /// Checks a group's own settings against the broker's limits.
+    ///
+    /// # Errors
+    /// The name of the invalid setting, and Kafka's message.
     pub fn check_group(&self, own: &Settings) -> Result<(), (String, String)> {
         for (short, [min, max]) in BOUNDED.into_iter().zip(self.bounds) {
             let name = format!("share.{short}");
@@ -134,7 +136,7 @@ impl ShareConfig {
 }
 
 impl ShareGroupConfig {
-    /// Returns these settings with a group's own ones over them.
+    /// Applies a group's overrides to these settings.
     #[must_use]
     pub fn with(mut self, own: Option<&SortedMap<String, String>>) -> Self {
         for (name, text) in own.into_iter().flatten() {
@@ -172,7 +174,7 @@ impl ShareReset {
     }
 }
 
-/// Reads a duration of ISO 8601 as Java does: `P2DT3H4M5.6S`.
+/// Parses an ISO 8601 duration such as `P2DT3H4M5.6S`, as Java's `Duration.parse` does.
 fn duration(text: &str) -> Option<Duration> {
     let text = text.to_ascii_uppercase();
     let text = text.strip_prefix('P').filter(|rest| !rest.is_empty() && !rest.ends_with('T'))?;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::super::settings::{ConfigError, Settings, conflict};
 
-/// The least `segment.bytes` in Kafka 4 (KIP-1030).
+/// The minimum `segment.bytes` in Kafka 4 (KIP-1030).
 pub const SMALLEST_SEGMENT: i64 = 1 << 20;
 
 /// `cleanup.policy`: whether retention, compaction or both remove records.
@@ -30,23 +30,24 @@ pub struct TopicConfig {
     pub flush_interval: Option<Duration>,
     pub max_message_bytes: u32,
     pub min_insync_replicas: i16,
-    /// True if a replica that may lack records becomes leader when no other is left.
+    /// True if an out-of-sync replica may become leader when no other is left.
     pub unclean_leader_election: bool,
     pub cleanup_policy: CleanupPolicy,
     pub retention: Option<Duration>,
     pub retention_bytes: Option<u64>,
     /// `delete.retention.ms`: how long compaction keeps tombstones.
     pub delete_retention_ms: i64,
-    /// The share of dirty bytes from which on a log is compacted.
+    /// The dirty ratio at which a log becomes eligible for compaction.
     pub min_cleanable_ratio: f64,
     pub min_compaction_lag: Duration,
     /// `None` for no limit.
     pub max_compaction_lag: Option<Duration>,
-    /// How long the files of a deleted segment are kept under another name.
+    /// How long the renamed files of a deleted segment are kept before they are unlinked.
     pub file_delete_delay: Duration,
     /// `message.timestamp.type = LogAppendTime`.
     pub log_append_time: bool,
-    /// `message.timestamp.before.max.ms`, -`after`-: the allowed difference from the broker's clock.
+    /// `message.timestamp.before.max.ms` and `message.timestamp.after.max.ms`: how far a record's timestamp may differ
+    /// from the broker's clock.
     pub timestamp_before_max_ms: i64,
     pub timestamp_after_max_ms: i64,
     /// `compression.type`: `producer` or a codec's name. Only `producer` keeps batches as they are.
@@ -97,7 +98,7 @@ impl TopicConfig {
         config
     }
 
-    /// Ends retention if there is no policy (KIP-1161).
+    /// Disables retention if the cleanup policy is empty (KIP-1161).
     fn keep_without_policy(&mut self, settings: &Settings, name: &str) {
         if settings.list(name).is_empty() {
             self.retention = None;
@@ -105,7 +106,10 @@ impl TopicConfig {
         }
     }
 
-    /// Returns the topic's settings over the broker's defaults.
+    /// Applies a topic's overrides to these defaults.
+    ///
+    /// # Errors
+    /// `Conflict` if `min.compaction.lag.ms` exceeds `max.compaction.lag.ms`.
     pub fn over(&self, topic: &Settings) -> Result<Self, Vec<ConfigError>> {
         let mut config = self.clone();
         for (name, _) in topic.given() {
@@ -172,7 +176,7 @@ impl TopicConfig {
 }
 
 const HOUR_MS: i64 = 3_600_000;
-/// Counts instead of `segment.bytes`.
+/// Overrides `segment.bytes`.
 const INTERNAL_SEGMENT_BYTES: &str = "internal.segment.bytes";
 
 /// Returns the first of these settings that has a value, times its unit, because Kafka's finer settings override the

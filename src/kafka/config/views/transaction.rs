@@ -8,7 +8,7 @@ use super::super::settings::Settings;
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct TransactionConfig {
-    /// The longest timeout that a producer may ask for.
+    /// The maximum transaction timeout that a producer may request.
     pub max_timeout: Duration,
     /// The time after which an unused transactional id is removed.
     pub id_expiration: Duration,
@@ -18,11 +18,12 @@ pub struct TransactionConfig {
     pub expiration_interval: Duration,
     /// True if a producer may have transactions without a timeout (KIP-939).
     pub two_phase_commit: bool,
-    /// True if a partition leader asks the coordinator before it lets a producer begin a transaction (KIP-890).
+    /// True if a leader verifies with the coordinator that a partition is part of a transaction before the first write
+    /// to it (KIP-890).
     pub partition_verification: bool,
-    /// How long a partition leader tries to add its partition while the producer's last transaction ends.
+    /// How long a leader keeps retrying AddPartitionsToTxn while the producer's previous transaction is completing.
     pub add_partitions_timeout: Duration,
-    /// How long it waits between two tries.
+    /// The backoff between those retries.
     pub add_partitions_backoff: Duration,
     pub topic_partitions: i32,
     pub topic_replication_factor: i16,

@@ -1,4 +1,4 @@
-//! Operators' requests to the controller, sent to another broker: the response, the change and the errors.
+//! Admin requests that a broker forwards to the controller: their responses, effects and errors.
 
 use kafka_protocol::messages::{
     BrokerId, create_acls_request::AclCreation,
@@ -29,7 +29,7 @@ async fn partitions(wire: &mut Wire, name: &str) -> Vec<MetadataResponsePartitio
     topics.find(|topic| topic.name.as_ref().unwrap().as_str() == name).unwrap().partitions
 }
 
-/// Waits until `t-0` is as `wanted` in the metadata of this broker.
+/// Waits until this broker's metadata for `t-0` satisfies `wanted`.
 async fn t_becomes(
     env: &Env,
     wire: &mut Wire,
@@ -250,7 +250,7 @@ fn other_nodes_answer_requests_for_the_controller_with_not_controller() {
     });
 }
 
-/// Returns a request in the form that an Envelope contains.
+/// Serialises a request as the payload of an Envelope.
 fn enclosed<R: Request>(version: i16, request: &R) -> Bytes {
     encode_request(5, "wire", version, request).unwrap().freeze().slice(4..)
 }
@@ -285,7 +285,7 @@ fn an_envelope_with_anything_but_a_request_for_the_controller_is_refused_and_har
         }
         let answer = Wire::open_node(&env, other).await.ask(0, &envelope(wanted.clone())).await;
         assert_eq!(answer.error_code, ResponseError::NotController.code());
-        // An envelope above the limit for requests ends its connection before it has arrived.
+        // An envelope above the request size limit closes the connection before its body has arrived.
         let mut huge = Wire::open_node(&env, controller).await;
         huge.send_bytes(&(200_i32 << 20).to_be_bytes()).await;
         assert!(huge.is_closed().await);

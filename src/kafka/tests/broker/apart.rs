@@ -1,5 +1,4 @@
-//! Controllers that are not brokers, and brokers that do not vote: each answers its own requests, and brokers find the
-//! active controller.
+//! Dedicated controllers and broker-only nodes: each serves its own APIs, and brokers find the active controller.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Clients prove who they are before their first request.
+//! SASL authentication and re-authentication.
 
 use retrial_broker::Sasl;
 use retrial_security::{Mechanism, PlainUsers};
@@ -92,7 +92,7 @@ fn silent_and_large_clients_are_closed() {
     });
 }
 
-/// KIP-368, as Apache Kafka 4.4 does it.
+/// KIP-368, as observed on Apache Kafka 4.4.
 #[test]
 fn a_client_proves_itself_again_before_its_session_ends() {
     beside_a_broker(LONG, with_short_sessions, |_, env| async move {
@@ -110,7 +110,7 @@ fn a_client_proves_itself_again_before_its_session_ends() {
         wire.send(12, &metadata).await;
         assert!(wire.is_closed().await, "its session is over");
 
-        // It may still prove itself after that, but only as the same user.
+        // It may still re-authenticate after that, but only as the same user.
         let mut wire = shake_hands(&env).await;
         wire.ask(2, &alice).await;
         pause(&env, SESSION).await;

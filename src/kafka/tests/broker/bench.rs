@@ -1,4 +1,4 @@
-//! Shared parts of the tests: one broker on its own machine, and a client that sends single requests.
+//! The test fixture: one broker on its own machine, and a client that sends raw requests.
 
 use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
 use retrial_behaviour::Behaviour;
@@ -38,7 +38,7 @@ pub(super) fn machine(id: i32) -> String {
     if id > CONTROLLERS { format!("k{}", id - CONTROLLERS) } else { format!("b{id}") }
 }
 
-/// Returns the settings of a broker that has only these.
+/// Returns the default broker configuration with these overrides.
 pub(crate) fn config<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> BrokerConfig {
     BrokerConfig::from_settings(&Settings::from_pairs(Side::Broker, pairs).unwrap()).unwrap()
 }
@@ -72,18 +72,18 @@ pub(super) fn node() -> NodeConfig {
     }
 }
 
-/// Returns the configuration of broker `id` of a cluster of `b1` and more, in which only the first votes.
+/// Returns the configuration of broker `id` in a cluster of `brokers` brokers, of which only `b1` is a voter.
 pub(crate) fn node_among(id: i32, brokers: i32) -> NodeConfig {
     let brokers = (1..=brokers).map(endpoint).collect();
     NodeConfig { broker_id: BrokerId(id), listen: endpoint(id).advertised, brokers, ..node() }
 }
 
-/// Gives the broker another listener for nodes.
+/// Gives the broker a separate listener for inter-node traffic.
 pub(super) fn listen_apart(node: &mut NodeConfig) {
     node.node_listeners.insert(node.broker_id, Address::new("b1", PORT + 1));
 }
 
-/// A test's difference to the common configuration.
+/// A test's modification of the common configuration.
 pub(super) type Change = fn(&mut NodeConfig);
 
 /// Starts the broker, which shuts down after `lifetime`.
@@ -186,7 +186,7 @@ impl Wire {
         Self::open_to(env, &machine(id)).await
     }
 
-    /// Connects once the broker is in the cluster and has the partitions that it leads.
+    /// Connects once the broker has joined the cluster and loaded the partitions that it leads.
     pub(super) async fn open_to(env: &Env, machine: &str) -> Self {
         loop {
             let mut first = Self::connect_to(env, machine).await;
@@ -251,7 +251,7 @@ impl Wire {
         self.receive::<R>(correlation, version).await
     }
 
-    /// Waits for a reaction of the broker; true if it closed the connection.
+    /// Waits for the broker's next action, and returns true if it closed the connection.
     pub(super) async fn is_closed(&mut self) -> bool {
         let mut more = BytesMut::new();
         matches!(self.stream.read_buf(&mut more).await, Ok(0) | Err(_))

@@ -9,11 +9,11 @@ use super::*;
 
 const LOCATION: &str = "listener.name.secure.ssl.keystore.location";
 
-/// The serial number of the certificate in the file, and of the one that the last client saw.
+/// The serial number of the stored certificate, and of the one presented to the last client.
 static STORED: AtomicU32 = AtomicU32::new(1);
 static SHOWN: AtomicU32 = AtomicU32::new(0);
 
-/// Reads a key store that has nothing but a serial number.
+/// A fake key store that holds only a serial number.
 struct KeyStore;
 
 impl TlsMaker for KeyStore {
@@ -53,14 +53,14 @@ async fn shown(env: &Env) -> u32 {
     SHOWN.load(Ordering::Relaxed)
 }
 
-/// Sets where the key store lies. Returns the error, if any.
+/// Sets the key store's location. Returns the error, if any.
 async fn set(wire: &mut Wire, name: &'static str, location: &'static str) -> Option<String> {
     let answer = wire.ask(1, &adjust((BROKER, "1"), &[(name, 0, Some(location))])).await;
     let response = &answer.responses[0];
     (response.error_code != 0).then(|| response.error_message.as_deref().unwrap().to_owned())
 }
 
-/// As Apache Kafka 4.4 does it.
+/// As observed on Apache Kafka 4.4.
 #[test]
 fn a_key_store_is_read_again_when_its_path_is_set_even_to_the_same() {
     with_a_changed(secured, |_, env, mut wire| async move {

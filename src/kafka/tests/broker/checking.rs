@@ -1,4 +1,4 @@
-//! Batches that unpack to many bytes, on a machine with a slow processor.
+//! Highly compressed batches on a machine with a slow CPU must not block other clients.
 
 use std::future::pending;
 
@@ -6,11 +6,11 @@ use retrial_env::{Clock, Tasks};
 
 use super::*;
 
-/// How long the processor needs for what nobody should wait for.
+/// How long offloaded CPU work takes here. No other client may have to wait this long.
 const LONG: Duration = Duration::from_secs(10);
 const SOON: Duration = Duration::from_secs(1);
 
-/// Tasks as in any simulated process, but long work takes its time.
+/// The simulator's tasks, except that `compute` takes virtual time.
 struct SlowProcessor {
     tasks: Arc<dyn Tasks>,
     clock: Arc<dyn Clock>,
@@ -46,7 +46,7 @@ fn beside_a_slow_processor<F: Test>(body: impl FnOnce(Env) -> F + Send + 'static
     run_beside(5, "c1", setup, |_, env| body(env));
 }
 
-/// Returns a request of a few hundred bytes that unpacks to a megabyte.
+/// Returns a request of a few hundred bytes that decompresses to a megabyte.
 fn produce_much() -> ProduceRequest {
     let mut batch = BatchBuilder::new(Compression::Zstd, 1 << 20);
     batch.append(Timestamp(1_000), None, Some(&[0; 1 << 20]), &[]);
@@ -55,7 +55,8 @@ fn produce_much() -> ProduceRequest {
     produce_batch(1, "t", batch)
 }
 
-/// Formerly the partition was locked while its leader unpacked a batch, and one packet held up all clients for seconds.
+/// Regression test: the leader used to hold the partition's lock while decompressing, so one request blocked all
+/// clients for seconds.
 #[test]
 fn a_batch_that_unpacks_to_much_holds_up_nobody_else() {
     beside_a_slow_processor(|env| async move {

@@ -8,9 +8,9 @@ const FOREVER: Duration = Duration::from_secs(1_000_000);
 #[derive(Clone, Copy)]
 pub(super) struct Shape {
     pub brokers: i32,
-    /// Controllers that are not brokers; with 0, the first brokers vote.
+    /// The number of dedicated controllers. With 0, the first brokers are the voters.
     pub controllers: i32,
-    /// The difference to the configuration of the other tests.
+    /// A modification of the common configuration.
     pub change: Change,
 }
 
@@ -50,7 +50,7 @@ impl Shape {
         start_node(world, &machine(id), lifetime, self.config(id));
     }
 
-    /// Starts a node that must refuse to start, and returns its error.
+    /// Starts a node whose startup must fail, and returns the error.
     pub async fn refusal(self, world: &World, env: &Env, id: i32) -> String {
         let said = Arc::new(Mutex::new(None));
         let (hears, config) = (Arc::clone(&said), self.config(id));

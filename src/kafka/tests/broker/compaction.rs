@@ -72,7 +72,7 @@ fn a_consumer_finds_the_last_value_of_each_key() {
         let checkpoint =
             String::from_utf8(world.disk("b1").read("cleaner-offset-checkpoint").unwrap());
         assert_eq!(checkpoint.unwrap(), format!("0\n1\nt 0 {}\n", written - 1));
-        // The active segment keeps its records. The tombstone stays until its delete horizon, and a cleaning after it.
+        // The active segment is not compacted. The tombstone stays until the first cleaning after its delete horizon.
         world.power_loss("b1");
         start_changed(&world, LONG, compacted);
         let mut wire = Wire::open(&env).await;
@@ -95,8 +95,8 @@ fn compacted_on_both(node: &mut NodeConfig) {
     node.topics[0].config.push(setting("unclean.leader.election.enable", "true"));
 }
 
-/// Records that replaced truncated ones were never cleaned, even if the log was clean beyond them before. The broker
-/// that truncated may go on, or be killed before its next cleaning.
+/// Records that replace truncated ones are dirty, even if the log was clean past that offset before. This must hold
+/// whether the broker keeps running or is killed before its next cleaning.
 #[test]
 fn a_log_that_was_cut_is_dirty_from_there() {
     for is_killed in [false, true] {
@@ -209,7 +209,7 @@ fn a_coordinator_finds_its_offsets_in_a_compacted_topic() {
     });
 }
 
-/// Deletes the topic and creates it again, without the old records.
+/// Deletes and recreates the topic.
 async fn make_again(env: &Env, wire: &mut Wire) {
     let doomed = DeleteTopicState::default().with_name(Some(topic("t")));
     let delete = DeleteTopicsRequest::default().with_topics(vec![doomed]).with_timeout_ms(600_000);

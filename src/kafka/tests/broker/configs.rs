@@ -234,7 +234,7 @@ fn topic_defaults_change_while_the_broker_runs() {
         let shared = described(&mut wire, 4, (BROKER, ""), None).await.configs;
         assert_eq!(shared.iter().map(value).collect::<Vec<_>>(), [("100", 3)]);
 
-        // The logs follow: records go once their segment is old enough.
+        // The logs apply the change: records are deleted once their segment is old enough.
         let small = adjust((TOPIC, "t"), &[("segment.ms", 0, Some("1000"))]);
         wire.ask(1, &small).await;
         wire.ask(9, &produce(-1, "t", "old")).await;
@@ -244,7 +244,7 @@ fn topic_defaults_change_while_the_broker_runs() {
         let mut wire = Wire::open(&env).await;
         assert!(start_offset(&mut wire).await > 0);
 
-        // A setting without a value is not refused, as ReassignPartitionsCommand --verify expects.
+        // Deleting a setting that has no value is accepted, as `ReassignPartitionsCommand --verify` expects.
         let gone =
             ["leader.replication.throttled.rate", "log.retention.ms"].map(|it| (it, 1, None));
         let answer = wire.ask(1, &adjust((BROKER, "1"), &gone)).await;
@@ -355,7 +355,7 @@ fn only_trials_have_segments_below_a_mebibyte() {
     });
 }
 
-/// As Apache Kafka 4.4 answers.
+/// As observed on Apache Kafka 4.4.
 #[test]
 fn names_that_no_broker_has_are_kept_for_plug_ins() {
     with_a_broker(|_, _, mut wire| async move {

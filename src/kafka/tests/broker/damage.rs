@@ -1,4 +1,4 @@
-//! Damaged metadata on the disk: a start truncates the end of the log, and refuses other damage with the file's name.
+//! Corrupt metadata on disk: startup truncates a torn log tail, and fails on any other corruption, naming the file.
 
 use super::*;
 
@@ -16,7 +16,7 @@ fn path(name: &str) -> String {
 
 const LOG: &str = "00000000000000000000.log";
 
-/// Damages a file at each of these positions.
+/// Corrupts a file at each of these positions.
 fn damage(world: &World, path: &str, places: impl IntoIterator<Item = u64>) {
     for place in places {
         world.disk("b1").corrupt(path, place).unwrap();

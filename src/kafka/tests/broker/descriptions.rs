@@ -307,7 +307,7 @@ fn metadata_finds_topics_by_id_in_versions_that_have_ids() {
         let unknown = &wire.ask(13, &by_id(Uuid::from_u128(7))).await.topics[0];
         assert_eq!(unknown.error_code, ResponseError::UnknownTopicId.code());
         assert_eq!(unknown.name, None);
-        // Java's client sends an empty name beside each id. Unknown ids come first in the answer.
+        // Java's client sends an empty name beside each id. Unknown ids come first in the response.
         let mut request = by_id(id);
         let topics = request.topics.as_mut().unwrap();
         topics[0].name = Some(Default::default());

@@ -4,8 +4,8 @@ use kafka_protocol::messages::fetch_request::ForgottenTopic;
 
 use super::*;
 
-/// The versions at the limits: the first with sessions; the last with names, which is the first flexible one; the first
-/// with ids; the last.
+/// The boundary versions: the first with sessions, the last with topic names (also the first flexible one), the first
+/// with topic ids, and the latest.
 const BORDERS: [i16; 4] = [7, 12, 13, 17];
 
 async fn id_of(wire: &mut Wire, name: &'static str) -> Uuid {

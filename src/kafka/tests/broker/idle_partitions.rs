@@ -24,7 +24,7 @@ async fn create_another(controller: &mut Wire) {
 
 #[test]
 fn records_for_which_an_answer_has_no_room_come_with_the_next() {
-    // An answer has room for one batch.
+    // A response has space for one batch.
     with_settings(&[("replica.fetch.response.max.bytes", "80")], &[], |_, env, _| async move {
         create_another(&mut open(&env, "b1").await).await;
         let mut leader = open(&env, "b2").await;
@@ -47,7 +47,7 @@ fn followers_learn_of_a_new_log_start_while_they_wait_for_records() {
         let mut leader = open(&env, "b2").await;
         for offset in 1..8 {
             assert_eq!(send(&mut leader, -1, "a").await, 0);
-            // One answer tells the followers, and their requests after it tell the leader.
+            // One fetch response informs the followers, and their next requests report back to the leader.
             let request = delete_records("t", offset).with_timeout_ms(3000);
             let answer = leader.ask(2, &request).await;
             let result = &answer.topics[0].partitions[0];
@@ -56,7 +56,7 @@ fn followers_learn_of_a_new_log_start_while_they_wait_for_records() {
     });
 }
 
-/// As of a connection that the follower has given up.
+/// Such a fetch may come from a connection that the follower has abandoned.
 #[test]
 fn a_fetch_outside_of_a_followers_session_does_not_disturb_it() {
     with_replicas(&[], |_, env, _| async move {

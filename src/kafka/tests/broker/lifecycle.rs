@@ -1,4 +1,4 @@
-//! A broker's registration, when requests of others change it.
+//! A broker's registration, when other requests supersede or remove it.
 
 use kafka_protocol::messages::BrokerId;
 

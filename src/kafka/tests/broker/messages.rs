@@ -1,4 +1,4 @@
-//! The requests that several tests send, and what they read in the responses.
+//! Request builders and response accessors that several tests share.
 
 use kafka_protocol::messages::{
     GroupId as WireGroupId, TopicName as WireTopicName,
@@ -81,7 +81,7 @@ pub(super) fn values(answer: &FetchResponse) -> Vec<String> {
     values.map(|value| String::from_utf8(value.to_vec()).unwrap()).collect()
 }
 
-/// Asks for an offset of `t-0`: -1 is the latest, -2 the earliest.
+/// Builds a ListOffsets request for `t-0`: -1 is the latest offset, -2 the earliest.
 pub(super) fn list_offsets(timestamp: i64) -> ListOffsetsRequest {
     let partition = ListOffsetsPartition::default().with_timestamp(timestamp);
     let topic = ListOffsetsTopic::default().with_name(topic("t")).with_partitions(vec![partition]);
@@ -140,7 +140,7 @@ pub(super) fn reassignment(
     AlterPartitionReassignmentsRequest::default().with_topics(vec![asked])
 }
 
-/// Asks for an election: 0 is that of the preferred replica, 1 an unclean one.
+/// Builds an ElectLeaders request: `kind` 0 is a preferred election, 1 an unclean one.
 pub(super) fn election(kind: i8, name: &str, partition: i32) -> ElectLeadersRequest {
     let asked = TopicPartitions::default().with_topic(topic(name)).with_partitions(vec![partition]);
     let request = ElectLeadersRequest::default().with_election_type(kind);

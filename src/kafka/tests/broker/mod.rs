@@ -1,4 +1,4 @@
-//! Tests of the broker by requests, in the simulated world.
+//! Black-box tests of the broker, using raw requests in the simulator.
 
 mod administration;
 mod apart;
@@ -31,7 +31,7 @@ mod transactions;
 mod versions;
 mod wire;
 
-// The names that several of these files need.
+// Common imports.
 use std::{
     collections::BTreeSet,
     sync::{Arc, Mutex, atomic::Ordering},

@@ -1,4 +1,4 @@
-//! Three brokers that vote on the metadata: elections, committed records after a leader's end, and shutdowns.
+//! A metadata quorum of three brokers: elections, committed records across leader failures, and shutdowns.
 
 use super::*;
 
@@ -86,7 +86,7 @@ fn no_request_waits_longer_for_the_controller_because_of_others() {
         }
         let lost = (1..=3).filter(|id| *id != leader);
         lost.for_each(|id| world.kill(&machine(id)));
-        // The broker has no producer ids yet, and asks for them all the time.
+        // The broker has no producer id block yet, and keeps requesting one.
         let answer = wires[0].ask(4, &first_producer_id()).await;
         assert_eq!(answer.error_code, ResponseError::CoordinatorLoadInProgress.code());
         for wire in &mut wires {

@@ -1,4 +1,4 @@
-//! Quotas of clients and of replication: changes of them, and the throttling of those that use more.
+//! Client and replication quotas: altering them, and throttling.
 
 use kafka_protocol::messages::{
     alter_client_quotas_request::{EntityData, EntryData, OpData},
@@ -13,7 +13,7 @@ fn served(node: &mut NodeConfig) {
     node.security = Some(Arc::default());
 }
 
-/// Sets a quota for an entity of one type, or for all without one of their own.
+/// Sets a quota for one entity, or the default for its type.
 fn quota(
     (kind, name): (&'static str, Option<&'static str>),
     quota: &'static str,
@@ -29,7 +29,7 @@ async fn set(wire: &mut Wire, request: AlterClientQuotasRequest) {
     assert_eq!(wire.ask(1, &request).await.entries[0].error_code, 0);
 }
 
-/// Returns how long the broker does not read the connection.
+/// Returns how long the broker keeps the connection muted.
 async fn silence(env: &Env, wire: &mut Wire) -> Duration {
     let before = env.clock.now();
     wire.ask(4, &HeartbeatRequest::default()).await;
@@ -49,7 +49,7 @@ fn a_producer_over_its_quota_is_told_so_and_not_read() {
         let told = Duration::from_millis(told.throttle_time_ms.unsigned_abs().into());
         let silence = silence(&env, wire).await;
         assert!(silence >= told && silence < told + Duration::from_secs(1), "{silence:?} {told:?}");
-        // A client with another name does not wait, and neither does one with acks=0 hear that it must.
+        // A client with another id is not throttled, and one with acks=0 is not notified of its throttling.
         set(wire, quota(("client-id", Some("wire")), "producer_byte_rate", 1e9)).await;
         assert_eq!(wire.ask(9, &request).await.throttle_time_ms, 0);
     });
@@ -68,7 +68,7 @@ fn a_consumer_over_its_quota_comes_back_for_the_records() {
             parts.map(|part| part.records.as_ref().map_or(0, |records| records.len())).sum()
         };
         let all: usize = bytes(&wire.ask(12, &request).await);
-        // As much comes at once as ten seconds allow: one batch.
+        // One fetch returns at most ten seconds' worth of quota: one batch.
         let most = all / 3;
         let rate = most as f64 / 10.0;
         set(wire, quota(("user", Some("ANONYMOUS")), "consumer_byte_rate", rate)).await;
@@ -92,7 +92,7 @@ fn a_client_that_makes_too_many_partitions_is_refused() {
         let told = wire.ask(7, &create_topic("b", 1)).await;
         assert_eq!(told.topics[0].error_code, ResponseError::ThrottlingQuotaExceeded.code());
         assert!((8000..=9000).contains(&told.throttle_time_ms), "{}", told.throttle_time_ms);
-        // An older client does not know the error. It gets its topic, and waits longer.
+        // An older client does not know the error, so its topic is created and it is throttled for longer.
         let told = wire.ask(5, &create_topic("b", 5)).await;
         assert_eq!(told.topics[0].error_code, 0);
         assert!((4000..=5000).contains(&told.throttle_time_ms), "{}", told.throttle_time_ms);

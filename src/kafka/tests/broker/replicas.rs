@@ -1,5 +1,5 @@
-//! Shared parts of the tests of replication: three brokers, of which only the first votes and is the controller. The
-//! second leads the one partition.
+//! The fixture of the replication tests: three brokers, of which the first is the only voter and the controller. The
+//! second leads the only partition.
 
 use std::collections::BTreeMap;
 
@@ -140,7 +140,7 @@ pub(super) fn with_settings<F: Test>(
     run_beside(3, "c1", setup, |world, env| body(world, env, brokers))
 }
 
-/// Severs the links between a broker and the two others; its other links stay.
+/// Starts a network partition between a broker and the two others. Clients can still reach it.
 pub(super) fn cut_from_brokers(world: &World, broker: &str) {
     for other in BROKERS.into_iter().filter(|other| *other != broker) {
         world.links(broker, other).iter().for_each(LinkControl::sever);

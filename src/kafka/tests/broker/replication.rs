@@ -279,7 +279,7 @@ fn a_fetch_that_waits_is_refused_when_its_leader_is_deposed() {
     });
 }
 
-/// The lost request may have changed the session, so the follower sends all its partitions again.
+/// The lost request may have changed the session, so the follower sends a full fetch request.
 #[test]
 fn a_follower_whose_fetch_got_lost_begins_a_new_session() {
     with_settings(&[("replica.socket.timeout.ms", "1000")], &[], |world, env, _| async move {

@@ -5,8 +5,8 @@ use super::{storage::deleted, topics::delete_code, *};
 /// Log start offsets are written half a minute after a start, and then once a minute.
 const A_CHECKPOINT: Duration = Duration::from_secs(40);
 
-/// Deleted directories are kept for a minute. Formerly the second deletion of a partition used the name that the first
-/// directory still had, and the broker stopped.
+/// Regression test: deleted directories are kept for a minute, and a second deletion of the partition used to collide
+/// with the first directory's name, which stopped the broker.
 #[test]
 fn a_partition_leaves_a_broker_twice_within_a_minute() {
     with_replicas(&[], |world, env, _| async move {
@@ -28,7 +28,7 @@ fn a_partition_leaves_a_broker_twice_within_a_minute() {
     });
 }
 
-/// File systems limit names to 255 characters. Formerly the new name of a deleted directory could be longer.
+/// Regression test: file systems limit names to 255 bytes, and the new name of a deleted directory used to exceed that.
 #[test]
 fn a_topic_of_the_longest_name_can_be_deleted() {
     with_a_broker(|world, _, mut wire| async move {
@@ -42,8 +42,8 @@ fn a_topic_of_the_longest_name_can_be_deleted() {
     });
 }
 
-/// Formerly the checkpoints kept the entries of the first topic, so the log of the second began at the first one's
-/// start offset.
+/// Regression test: the checkpoints used to keep the deleted topic's entries, so the recreated topic's log began at the
+/// old start offset.
 #[test]
 fn a_topic_made_again_while_a_broker_was_away_has_nothing_of_the_first() {
     with_replicas(&[], |world, env, brokers| async move {

@@ -1,4 +1,4 @@
-//! A client without rights gets nothing from any API. Each new API needs a request here.
+//! A client without ACLs gets nothing from any API. Each new API needs a request here.
 
 use std::fmt::Debug;
 
@@ -17,7 +17,7 @@ use super::*;
 /// `ConfigResource.Type.TOPIC`
 const TOPIC: i8 = 2;
 
-/// These say nothing that a client may not know, or leave out what it may not see.
+/// These APIs need no authorization, or filter their responses instead of returning an error.
 const OPEN: [ApiKey; 6] = [
     ApiKey::ListGroups,
     ApiKey::SaslHandshake,
@@ -34,7 +34,7 @@ fn secured(node: &mut NodeConfig) {
     node.security = Some(Arc::new(Security { authorizer, ..Security::default() }));
 }
 
-/// Sends the request, and expects an error of authorization somewhere in the response.
+/// Sends the request, and expects an authorization error somewhere in the response.
 async fn refused<R: Request<Response: Debug>>(
     wire: &mut Wire,
     asked: &mut BTreeSet<i16>,

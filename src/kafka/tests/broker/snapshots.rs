@@ -17,7 +17,7 @@ fn soon(node: &mut NodeConfig) {
     set(node, &pairs);
 }
 
-/// Returns the files of the metadata log with this ending, by name.
+/// Returns the metadata log's files with this suffix, sorted by name.
 fn files(world: &World, id: i32, ending: &str) -> Vec<String> {
     let dir = format!("{METADATA_TOPIC}-0/");
     let files = world.disk(&machine(id)).files().into_iter();
@@ -200,7 +200,8 @@ fn a_topic_of_the_plan_that_was_deleted_stays_away_after_a_start_from_a_snapshot
     });
 }
 
-/// Waits for a file of the metadata log with this ending, and then a little longer; false after `patience`.
+/// Waits for a metadata log file with this suffix, and then a little longer. Returns false if none appears within
+/// `patience`.
 async fn catch(world: &World, env: &Env, ending: &str, patience: Duration) -> bool {
     let given_up = env.clock.now() + patience;
     while files(world, 1, ending).is_empty() {

@@ -126,7 +126,7 @@ async fn standing(wire: &mut Wire) -> (Vec<i32>, Vec<i32>) {
     (numbers(&partition.isr_nodes), numbers(&eligible))
 }
 
-/// The file for a clean shutdown contains the broker epoch of its process, which the next registration sends (KIP-966).
+/// The clean shutdown file holds the broker epoch, which the next registration sends to the controller (KIP-966).
 #[test]
 fn a_broker_stays_eligible_after_an_orderly_stop_and_not_after_a_kill() {
     let shape = Shape { brokers: 2, controllers: 1, change: on_both };
@@ -173,7 +173,7 @@ fn a_process_that_opened_no_log_leaves_the_checkpoints_unchanged() {
         shape.start(&world, 2);
         pause(&env, Duration::from_secs(1)).await;
         world.kill("b2");
-        // The link to b1 stays severed, which keeps b2 out of the ISR.
+        // The network partition from b1 remains, which keeps b2 out of the ISR.
         world.links("b2", "k1").iter().for_each(LinkControl::heal);
         shape.start(&world, 2);
         assert_eq!(standing(&mut wire).await, (vec![1], vec![2]), "killed before it opened any");

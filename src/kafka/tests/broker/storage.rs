@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Looks every second for logs that have not been synced for 10 ms.
+/// Checks every second for logs that have been unsynced for 10 ms.
 fn sync_soon(node: &mut NodeConfig) {
     node.topics[0].config = vec![setting("flush.ms", "10")];
     node.broker.log_initial_task_delay = Duration::ZERO;
@@ -30,7 +30,7 @@ async fn durable_bytes(world: &World, env: &Env) -> usize {
     world.disk("b1").read_durable("t-0/00000000000000000000.log").unwrap_or_default().len()
 }
 
-/// Measured on Apache Kafka 4.4: with `flush.ms` alone nothing is synced but 30 s after the start.
+/// Measured on Apache Kafka 4.4: with only `flush.ms` set, the one sync happens 30 s after startup.
 #[test]
 fn flush_ms_counts_when_the_broker_looks() {
     beside_a_broker(LONG, sync_soon, |world, env| async move {

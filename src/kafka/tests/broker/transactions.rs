@@ -373,7 +373,7 @@ fn a_new_coordinator_ends_the_transactions_of_the_old_one() {
         let mut producer = init(&mut there, &env).await;
         assert_eq!(producer.add_partition(&mut there).await, 0);
         assert_eq!(producer.send(&mut wire, ADDED_BY_CLIENT, "a").await, 0);
-        // The outcome is decided, and no marker gets out.
+        // The outcome is decided, but no marker has been written yet.
         assert_eq!(producer.end(&mut there, 3, true).await.error_code, 0);
         world.kill(&first);
         if first == "b1" {

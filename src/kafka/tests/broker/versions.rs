@@ -2,8 +2,8 @@
 
 use super::*;
 
-/// The leader epoch of a record came with version 4, and the codec refuses to drop it. Formerly this closed the
-/// connections of aiokafka and kafkajs, which use version 3.
+/// Regression test: the leader epoch field was added in version 4, and the codec fails if it is set in an earlier one.
+/// That used to close the connections of aiokafka and kafkajs, which use version 3.
 #[test]
 fn offsets_are_listed_in_every_version() {
     with_a_broker(|_, _, mut wire| async move {
@@ -53,12 +53,12 @@ async fn ask_in_all<R: Request>(wire: &mut Wire, asked: &mut BTreeSet<i16>, requ
 
 #[test]
 fn every_offered_version_is_answered_in_that_version() {
-    // Without it the APIs about users and their rights are not served.
+    // Without security, the APIs for users and ACLs are not served.
     let secured = |node: &mut NodeConfig| node.security = Some(Arc::default());
     with_a_changed(secured, |_, _, mut wire| async move {
         let wire = &mut wire;
         let mut asked = BTreeSet::new();
-        // With acks=0 there is no answer.
+        // With acks=0 there would be no response.
         ask_in_all(wire, &mut asked, &ProduceRequest::default().with_acks(1)).await;
         ask_in_all(wire, &mut asked, &metadata_of("t")).await;
         macro_rules! ask {
@@ -97,7 +97,7 @@ fn every_offered_version_is_answered_in_that_version() {
     });
 }
 
-/// Its answer has an error alone, so the client asks its bootstrap servers again (KIP-1242).
+/// The response carries only an error, so the client goes back to its bootstrap servers (KIP-1242).
 #[test]
 fn a_client_that_means_another_node_is_told_so() {
     let in_cluster_c = |node: &mut NodeConfig| node.cluster_id = "c".into();
@@ -112,7 +112,7 @@ fn a_client_that_means_another_node_is_told_so() {
     });
 }
 
-/// One such request could otherwise end a cluster: a high epoch stops its elections.
+/// Otherwise one such request could take down a cluster: a high epoch stops its elections.
 #[test]
 fn requests_between_nodes_are_refused_at_the_port_for_clients() {
     with_a_changed(listen_apart, |_, env, wire| async move {

@@ -28,14 +28,14 @@ fn api_versions_of_the_future_are_answered_in_version_0() {
         let apis = answer.api_keys.iter();
         let own: Vec<_> = apis.map(|api| (api.api_key, api.min_version, api.max_version)).collect();
         assert_eq!(own, [(18, 0, 4)]);
-        // The client asks again on the same connection, in a supported version.
+        // The client retries on the same connection, with a supported version.
         let answer = wire.ask(0, &ApiVersionsRequest::default()).await;
         let produce = answer.api_keys.iter().find(|api| api.api_key == 0).unwrap();
         assert_eq!((answer.error_code, produce.min_version), (0, 0));
     });
 }
 
-/// librdkafka before 2.2 passes over tagged fields with one byte too few. It can still read a response with the fields
+/// librdkafka before 2.2 skips one byte too few of each tagged field. It can still parse a response with the fields
 /// that Kafka sends.
 #[test]
 fn old_clients_can_pass_over_the_features() {
@@ -83,7 +83,7 @@ fn random_frames_harm_nobody() {
             let mut rest = vec![0; rng.next_u32() as usize % 64];
             rng.fill_bytes(&mut rest);
             if round % 3 == 0 {
-                // Without a client id and tags the body is reached; it has small numbers.
+                // A null client id and no tags let the parser reach the body. Small bytes make plausible lengths.
                 rest.iter_mut().for_each(|byte| *byte &= 3);
                 rest.splice(0..0, [255, 255, 0]);
             }

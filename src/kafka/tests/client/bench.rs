@@ -1,4 +1,4 @@
-//! Shared parts of the tests of the clients: a world with a scripted broker, and clients in it.
+//! The fixture of the client tests: a world with a scripted broker.
 
 use retrial_client::{ClientObserver, ConsumerRecord};
 

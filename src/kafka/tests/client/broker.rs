@@ -1,5 +1,4 @@
-//! A broker for tests: logs in memory, a check for duplicates per partition, a simple group coordinator, and a script
-//! of problems.
+//! A mock broker: in-memory logs with duplicate detection, a simple group coordinator, and a script of faults.
 
 use std::{
     collections::BTreeSet,
@@ -35,16 +34,16 @@ use super::{log::Log, *};
 
 pub(super) const PORT: u16 = 9092;
 
-/// The broker's reaction to the n-th Produce request, counted from 1, instead of the normal one.
+/// A fault to inject into the n-th Produce request, counted from 1.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Trouble {
     /// Appends, then closes the connection without a response.
     LoseAnswer,
     /// Closes the connection without reading more.
     LoseRequest,
-    /// Appends nothing and answers with the error.
+    /// Appends nothing and returns the error.
     Refuse(ResponseError),
-    /// Neither appends nor answers.
+    /// Neither appends nor responds.
     Silence,
 }
 
@@ -53,13 +52,13 @@ pub(super) struct Script {
     pub produce: BTreeMap<u32, Trouble>,
     /// The first sequence number that the broker accepts from a producer; `None` accepts any.
     pub first_sequence: Option<i32>,
-    /// The number of ListOffsets that are refused first, as by a broker that is no longer the leader.
+    /// How many ListOffsets requests fail first, as at a broker that is no longer the leader.
     pub refused_offsets: u32,
     /// The coordinator's host in FindCoordinator responses, if it is not this broker.
     pub coordinator: Option<&'static str>,
     /// The first offset of an open transaction, if there is one.
     pub last_stable_offset: Option<i64>,
-    /// The number of OffsetFetch requests that are refused first, because the offsets are part of an open transaction.
+    /// How many OffsetFetch requests fail first, as if the offsets were part of an open transaction.
     pub unstable_offsets: u32,
 }
 
@@ -175,7 +174,7 @@ impl ScriptedBroker {
         state.wake();
     }
 
-    /// Removes a member from the group, as the end of its session does.
+    /// Removes a member from the group, as if its session had expired.
     pub(super) fn expire_member(&self, member: &str) {
         let mut state = self.state.lock().unwrap();
         state.group.members.remove(member);
@@ -400,7 +399,7 @@ impl ScriptedBroker {
         OffsetForLeaderEpochResponse::default().with_topics(topics.collect())
     }
 
-    /// Answers JoinGroup; the generation is complete when every known member has joined.
+    /// Handles JoinGroup; the generation is complete when every known member has joined.
     async fn join(&self, client: &str, request: &JoinGroupRequest) -> JoinGroupResponse {
         let member = {
             let mut state = self.state.lock().unwrap();

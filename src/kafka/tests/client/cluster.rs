@@ -194,7 +194,7 @@ fn records_and_a_group_are_deleted_by_an_operator() {
 }
 
 /// `allow.auto.create.topics` is off in librdkafka. Measured with confluent-kafka 2.16: a consumer whose topics are all
-/// missing looks for them each second, and a member of a group at its next refresh of metadata.
+/// missing checks for them every second, and an active member at its next metadata refresh.
 #[test]
 fn librdkafka_waits_for_its_topic_and_does_not_create_it() {
     with_cluster(|_, env| async move {
@@ -230,7 +230,7 @@ fn a_client_that_reaches_no_broker_it_knows_starts_over_with_the_addresses_it_wa
             let producer = Producer::new(&child(&env, "producer"), &bootstrap(), config, None);
             producer.send(keyed(1)).await.unwrap().await.unwrap();
             world.kill("b2");
-            // Its session ends, and then the metadata has only b1.
+            // Its session expires, and then the metadata has only b1.
             sleep(12_000).await;
             world.links("c1", "b1").iter().for_each(LinkControl::sever);
             start_broker(&world, 2);

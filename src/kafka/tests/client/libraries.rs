@@ -60,7 +60,8 @@ fn librdkafka_refuses_a_record_at_once_if_its_queue_is_full() {
     });
 }
 
-/// `AbstractCoordinator.maybeLeaveGroup`: the coordinator must keep a static member's partitions until its session ends.
+/// `AbstractCoordinator.maybeLeaveGroup`: the coordinator must keep a static member's partitions until its session
+/// expires.
 #[test]
 fn a_static_member_that_polls_too_late_only_stops_its_heartbeats() {
     with_broker(1, Script::default(), |bench| async move {

@@ -1,7 +1,7 @@
-//! The clients over the simulated network, with a scripted broker.
+//! Tests of the clients against a mock broker, over the simulated network.
 //!
-//! [`broker::ScriptedBroker`] keeps logs in memory and answers as Kafka does, but a script can make it lose a response or
-//! return an error. A real broker does this only in rare moments.
+//! [`broker::ScriptedBroker`] keeps logs in memory and responds as Kafka does, but a script can make it drop a response
+//! or return an error, which a real broker rarely does.
 
 mod bench;
 mod broker;
@@ -13,7 +13,7 @@ mod log;
 mod produce;
 mod truncation;
 
-// The names that several of these files need.
+// Common imports.
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},

@@ -9,7 +9,7 @@ fn script(produce: &[(u32, Trouble)]) -> Script {
     Script { produce: produce.iter().copied().collect::<BTreeMap<_, _>>(), ..Script::default() }
 }
 
-/// Sends the values without waiting for their answers.
+/// Sends the values without waiting for acknowledgements.
 async fn send_all(
     producer: &Producer,
     values: impl IntoIterator<Item = String>,

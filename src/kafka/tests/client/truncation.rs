@@ -1,4 +1,4 @@
-//! Truncated logs (KIP-320): a consumer whose records are gone goes back to where the log diverges.
+//! Log truncation (KIP-320): a consumer whose records are gone rewinds to the point of divergence.
 
 use super::*;
 

@@ -9,16 +9,16 @@ use crate::{
     observer::OffsetsByPartition,
 };
 
-/// Each method waits for `max.block.ms` at most. After a timeout, the same call continues the attempt; any other call is
-/// refused.
+/// Each method blocks for at most `max.block.ms`. After a timeout, repeating the same call resumes the attempt, and any
+/// other call is rejected.
 ///
-/// An error is of one of three kinds:
+/// There are three kinds of error:
 /// - after a fatal one, such as `ProducerFencedException`, the application can only close the producer;
-/// - after an abortable one, it calls [`Producer::abort_transaction`] and can begin another transaction;
-/// - retriable ones do not reach the application.
+/// - after an abortable one, it must call [`Producer::abort_transaction`], and can then begin another transaction;
+/// - retriable ones never reach the application.
 impl Producer {
-    /// Gets the producer's id and epoch. Older producers with the same `transactional.id` are fenced, and their open
-    /// transaction ends first.
+    /// Obtains the producer id and epoch. This fences older producers with the same `transactional.id`, and first
+    /// completes or aborts their open transaction.
     pub async fn init_transactions(&self) -> Result<()> {
         self.call("initTransactions", |transactions, _| transactions.init()).await?;
         self.with_transactions(|transactions, features| {

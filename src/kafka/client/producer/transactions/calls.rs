@@ -1,11 +1,12 @@
-//! Calls of the application that wait for the coordinator.
+//! Application calls that block on the coordinator.
 
 use std::sync::OnceLock;
 
 use crate::error::{ClientError, Result};
 use crate::prelude::*;
 
-/// The result of a call, for the application that waits for it. The first result counts.
+/// The result of a call, shared with the application that waits for it. It can be set only once
+/// (`TransactionalRequestResult`).
 #[derive(Clone, Default, Debug)]
 pub(super) struct Outcome(Arc<OnceLock<Result<()>>>);
 
@@ -24,7 +25,7 @@ impl Outcome {
     }
 }
 
-/// A call that changes the state for longer than it may wait.
+/// A call whose state transition may outlast `max.block.ms`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Call {
     Init,
@@ -43,8 +44,8 @@ impl Call {
     }
 }
 
-/// The last such call, until its result has reached the application (`PendingStateTransition`). If a call ends with a
-/// timeout, the application repeats it and gets the result of the first attempt.
+/// The last such call, until its result has reached the application (`PendingStateTransition`). If a call times out,
+/// the application retries it and gets the result of the first attempt.
 #[derive(Default, Debug)]
 pub(super) struct OpenCall(Option<(Call, Outcome)>);
 
@@ -53,7 +54,7 @@ impl OpenCall {
         self.0 = Some((call, outcome.clone()));
     }
 
-    /// Notes that the application has the result.
+    /// Records that the application has received the result.
     pub(super) fn returned(&mut self, outcome: &Outcome) {
         if self.0.as_ref().is_some_and(|(_, open)| open.is(outcome)) {
             self.0 = None;

@@ -17,14 +17,14 @@ use crate::{
     observer::OffsetsByPartition,
 };
 
-/// The wait before the first AddPartitionsToTxn of a transaction is repeated while the coordinator still ends the
-/// previous one (`ADD_PARTITIONS_RETRY_BACKOFF_MS`).
+/// The backoff for a transaction's first AddPartitionsToTxn while the coordinator is still completing the previous
+/// transaction (`ADD_PARTITIONS_RETRY_BACKOFF_MS`).
 const ADD_PARTITIONS_BACKOFF: Duration = Duration::from_millis(20);
 
 /// The partitions of the open transaction.
 #[derive(Default, Debug)]
 struct Partitions {
-    /// Those that the coordinator does not know yet. Empty in version 2.
+    /// Those not yet sent in AddPartitionsToTxn. Always empty in version 2.
     new: SortedSet<TopicPartition>,
     all: SortedSet<TopicPartition>,
 }
@@ -33,20 +33,20 @@ pub(crate) struct Transactions {
     config: Arc<ProducerConfig>,
     producer: TransactionalProducer,
     state: TransactionState,
-    /// The error of an error state.
+    /// The cause, while in an error state.
     error: Option<ClientError>,
     protocol: Protocol,
     features: FinalizedFeatures,
     queue: Queue,
     open_call: OpenCall,
     partitions: Partitions,
-    /// True if the coordinator may know of the transaction. Otherwise its end needs no request.
+    /// True if the coordinator may know of the transaction. If not, ending it needs no EndTxn.
     started: bool,
-    /// True if the producer must ask for a new epoch when the transaction has ended.
+    /// True if the epoch must be bumped once the transaction has ended.
     needs_epoch: bool,
-    /// True if the coordinator gives a new epoch on request (KIP-360).
+    /// True if the coordinator supports epoch bumps (KIP-360).
     can_get_epoch: bool,
-    /// True if a call has got its result since the last [`Self::take_news`].
+    /// True if a call has completed since the last [`Self::take_news`].
     news: bool,
 }
 
@@ -75,7 +75,7 @@ impl Transactions {
         })
     }
 
-    // Calls of the application. An invalid one changes nothing.
+    // Calls from the application. An invalid call changes nothing.
 
     pub(super) fn init(&mut self) -> Result<Outcome> {
         self.check_error()?;
@@ -144,12 +144,12 @@ impl Transactions {
         Ok(outcome)
     }
 
-    /// Notes that the application has the result of its call.
+    /// Records that the application has received the result of its call.
     pub(super) fn returned(&mut self, outcome: &Outcome) {
         self.open_call.returned(outcome);
     }
 
-    /// Returns the error if a record cannot be sent now. Kafka finds out after it has queued the record.
+    /// Returns an error if a record cannot be sent now. Kafka only checks this after queuing the record.
     pub(crate) fn check_send(&self) -> Result<()> {
         self.check_in_transaction("send")
     }
@@ -166,7 +166,7 @@ impl Transactions {
         }
     }
 
-    /// Ends the transaction with an error if a record of it could not even be queued.
+    /// Fails the transaction because one of its records could not be queued.
     pub(crate) fn send_failed(&mut self, error: &ClientError) {
         let is_api_error = matches!(
             error,
@@ -214,7 +214,7 @@ impl Transactions {
         Ok(())
     }
 
-    /// Queues a request before the end of the transaction.
+    /// Queues a request, ahead of any EndTxn.
     fn enqueue(&mut self, request: Request, outcome: Outcome) -> Outcome {
         self.queue.push(Pending {
             request,
@@ -225,7 +225,7 @@ impl Transactions {
         outcome
     }
 
-    /// Takes over the cluster's `transaction.version` if it has changed. Returns true if it has become 2
+    /// Adopts the cluster's `transaction.version` if it has changed. Returns true on an upgrade to version 2
     /// (`maybeUpdateTransactionV2Enabled`).
     pub(super) fn follow(&mut self, features: FinalizedFeatures) -> bool {
         if features.epoch <= self.features.epoch {
@@ -247,9 +247,9 @@ impl Transactions {
         (before, self.protocol) == (Protocol::V1, Protocol::V2)
     }
 
-    // Questions and news of the sender.
+    // Calls from the sender task.
 
-    /// Returns the versions of Produce in which the leaders see the protocol of the transaction.
+    /// Returns the Produce versions that signal this transaction's protocol version to the leaders.
     pub(crate) fn produce_versions(&self) -> VersionRange {
         self.protocol.versions(ProduceRequest::VERSIONS, 11)
     }
@@ -258,7 +258,7 @@ impl Transactions {
         self.error.as_ref().filter(|_| self.state == TransactionState::FatalError)
     }
 
-    /// Returns the error with which records fail that were not sent before the transaction failed or was aborted.
+    /// Returns the error for unsent records, if the transaction has failed or is being aborted.
     pub(crate) fn reason_to_abort(&self) -> Option<ClientError> {
         match self.state {
             TransactionState::AbortableError => self.error.clone(),
@@ -280,12 +280,12 @@ impl Transactions {
         is_open && self.end(TransactionResult::Abort, features).is_ok()
     }
 
-    /// Returns true if a call has got its result since the last time.
+    /// Returns true if a call has completed since the last check.
     pub(crate) fn take_news(&mut self) -> bool {
         std::mem::take(&mut self.news)
     }
 
-    /// Notes that records of the transaction are lost (`maybeTransitionToErrorState`).
+    /// Handles a failed batch of the transaction (`maybeTransitionToErrorState`).
     pub(crate) fn batch_failed(&mut self, error: ClientError) {
         use kafka_protocol::ResponseError as E;
         match error {
@@ -314,9 +314,9 @@ impl Transactions {
         }
     }
 
-    // Requests and their answers.
+    // Requests and responses.
 
-    /// Sends the next request if it is due. Returns when to look again, or `None` if batches may be sent.
+    /// Sends the next request if it is due. Returns when to call again, or `None` if batches may be sent.
     pub(crate) fn run<C>(
         &mut self,
         cluster: &mut Cluster<C>,
@@ -349,7 +349,7 @@ impl Transactions {
         Some(Instant::FAR_FUTURE)
     }
 
-    /// Puts the next request into flight. `can_get_epoch` is true if its broker supports KIP-360.
+    /// Marks the next request as in flight. `can_get_epoch` is true if its broker supports KIP-360.
     pub(super) fn depart(&mut self, can_get_epoch: bool) -> Option<(Request, Protocol)> {
         let pending = self.queue.depart(&self.producer.transactional_id)?;
         if pending.request.asks_transaction_coordinator() {
@@ -358,7 +358,7 @@ impl Transactions {
         Some((pending.request.clone(), pending.protocol))
     }
 
-    /// Returns the next thing to do. Calls that cannot succeed any more get their result here.
+    /// Returns the next action. Calls that can no longer succeed are failed here.
     pub(super) fn next(&mut self, open_batches: bool, now: Instant) -> Next {
         self.check_invariants();
         if self.queue.has_in_flight() {
@@ -390,7 +390,7 @@ impl Transactions {
         Next::Batches
     }
 
-    /// Handles the answer to the request in flight. Returns the producer's new identity if it has one.
+    /// Handles the response to the request in flight. Returns the producer's new identity if it has one.
     pub(crate) fn answered(&mut self, answer: Answer, now: Instant) -> Option<ProducerIdAndEpoch> {
         let pending = self.queue.answered()?;
         match pending.request.read(answer) {
@@ -432,7 +432,7 @@ impl Transactions {
         identity
     }
 
-    /// Ends the transaction, and asks for a new epoch if an error requires it. Then the call waits for that, too.
+    /// Completes the transaction. If an error requires an epoch bump, the call also waits for that.
     fn ended(&mut self, outcome: Outcome) {
         self.partitions = Partitions::default();
         self.started = false;
@@ -491,7 +491,7 @@ impl Transactions {
         }
     }
 
-    /// Lets the application abort, if the producer gets a new epoch after that. Otherwise the error is fatal.
+    /// Makes the error abortable if the epoch can be bumped afterwards, and fatal otherwise.
     fn abort_for_new_epoch(&mut self, error: ClientError) {
         match self.protocol {
             Protocol::V2 => self.must_abort(error),
@@ -507,7 +507,7 @@ impl Transactions {
         self.enter(TransactionState::FatalError, Some(error));
     }
 
-    /// Enters a state because of an answer or an error. If Kafka's rules do not allow it, the producer stops.
+    /// Makes a transition caused by a response or an error. A transition that Kafka does not allow is a fatal error.
     fn enter(&mut self, next: TransactionState, error: Option<ClientError>) {
         let before = self.state;
         if before == TransactionState::FatalError {

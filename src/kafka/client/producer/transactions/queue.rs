@@ -1,4 +1,4 @@
-//! The requests of a transactional producer that wait, the one in flight, and the coordinators that answer them.
+//! A transactional producer's queued requests, the one in flight, and the coordinators that they go to.
 
 use super::{
     calls::Outcome,
@@ -23,7 +23,7 @@ pub(super) enum Next {
     Batches,
     /// A request is in flight or must wait until this instant.
     Wait(Instant),
-    /// Any broker is asked for the coordinator of the first request.
+    /// The first request's coordinator must be looked up.
     Lookup,
     /// The first request is sent to its coordinator.
     Due(BrokerId, Address),
@@ -31,7 +31,7 @@ pub(super) enum Next {
 
 #[derive(Default, Debug)]
 pub(super) struct Queue {
-    /// In the order of sending. The end of the transaction is always last.
+    /// In sending order. EndTxn is always last.
     waiting: VecDeque<Pending>,
     in_flight: Option<Pending>,
     transaction_coordinator: Option<(BrokerId, Address)>,
@@ -69,7 +69,7 @@ impl Queue {
         }
     }
 
-    /// Puts the next request into flight: the first one, or the lookup of its coordinator.
+    /// Marks the next request as in flight: the first in the queue, or a lookup of its coordinator.
     pub(super) fn depart(&mut self, transactional_id: &str) -> Option<&Pending> {
         let request = self.first()?;
         let kind = request.coordinator();
@@ -90,7 +90,7 @@ impl Queue {
         Some(self.in_flight.insert(next))
     }
 
-    /// Returns the request whose answer has come.
+    /// Takes the request in flight, whose response has arrived.
     pub(super) fn answered(&mut self) -> Option<Pending> {
         self.in_flight.take()
     }
@@ -120,8 +120,8 @@ impl Queue {
         }
     }
 
-    /// Looks the coordinator of the first request up again, because its broker does not accept connections. Returns when
-    /// that may happen: Kafka does it without a pause.
+    /// Forgets the first request's coordinator, because it cannot be reached. Returns when it may be looked up again;
+    /// Kafka does so without a backoff.
     pub(super) fn unreachable(&mut self, now: Instant, backoff: Duration) -> Instant {
         if let Some(kind) = self.first().map(Request::coordinator) {
             self.set_coordinator(kind, None);

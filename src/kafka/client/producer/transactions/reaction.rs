@@ -1,4 +1,4 @@
-//! The three kinds of errors of a transaction: retriable, abortable and fatal.
+//! Classifies transactional errors as retriable, abortable or fatal.
 
 use super::requests::Request;
 use crate::error::{ClientError, is_retriable};
@@ -8,11 +8,11 @@ use crate::prelude::*;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Reaction {
     Retry,
-    /// The coordinator has moved or does not answer: it is looked up again, then the request is repeated.
+    /// The coordinator has moved or is unresponsive: look it up again, then retry.
     FindCoordinator,
-    /// The application must abort the transaction and can then go on.
+    /// The application must abort the transaction, and can then continue.
     Abort(ClientError),
-    /// As `Abort`, but with a new epoch. The error is fatal if the coordinator cannot give one.
+    /// As `Abort`, followed by an epoch bump. Fatal if the coordinator does not support that.
     AbortForNewEpoch(ClientError),
     /// The producer is not authorized. The application may call `init_transactions` again.
     Uninitialize(ClientError),
@@ -36,11 +36,11 @@ pub(super) fn reaction(request: &Request, error: ClientError) -> Reaction {
             Reaction::FindCoordinator
         }
         _ if is_retriable(code) => Reaction::Retry,
-        // An older coordinator answers INVALID_PRODUCER_EPOCH to a fenced producer.
+        // An older coordinator returns INVALID_PRODUCER_EPOCH to a fenced producer.
         E::InvalidProducerEpoch | E::ProducerFenced => {
             Reaction::Stop(ClientError::Broker(E::ProducerFenced))
         }
-        // An abort that must be aborted would never end.
+        // If a failed abort were itself abortable, the application would loop forever.
         E::TransactionAbortable
             if matches!(request, Request::End { result: TransactionResult::Abort, .. }) =>
         {

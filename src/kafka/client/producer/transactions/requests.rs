@@ -1,4 +1,4 @@
-//! The requests of a transactional producer: their messages, and what their responses say.
+//! Builds a transactional producer's requests and parses their responses.
 
 use kafka_protocol::messages::{
     ProducerId as WireId, TransactionalId,
@@ -18,7 +18,7 @@ use crate::{
     observer::OffsetsByPartition,
 };
 
-/// The protocol of a transaction; see the module.
+/// The transaction protocol version (KIP-890); see the parent module.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Protocol {
     V1,
@@ -26,7 +26,7 @@ pub(super) enum Protocol {
 }
 
 impl Protocol {
-    /// Returns the versions of a request in which a broker sees this protocol. `last_of_v1` is Kafka's
+    /// Returns the versions of a request that signal this protocol to the broker. `last_of_v1` is Kafka's
     /// `LAST_STABLE_VERSION_BEFORE_TRANSACTION_V2` for the request.
     pub(super) fn versions(self, all: VersionRange, last_of_v1: i16) -> VersionRange {
         match self {
@@ -42,14 +42,14 @@ pub(super) enum Request {
         kind: CoordinatorType,
         key: String,
     },
-    /// Asks for the first identity, or for a new epoch instead of `current`.
+    /// Requests the first producer id and epoch, or a bump of `current`.
     InitProducerId {
         current: Option<ProducerIdAndEpoch>,
     },
     AddPartitions {
         partitions: Vec<TopicPartition>,
     },
-    /// CommitOffsets follows.
+    /// AddOffsetsToTxn, which is followed by `CommitOffsets`.
     AddOffsets {
         offsets: OffsetsByPartition,
         group: ConsumerGroupMetadata,
@@ -108,7 +108,7 @@ impl Request {
         }
     }
 
-    /// Returns the coordinator that answers the request, or that is looked up.
+    /// Returns the coordinator that the request goes to, or that it looks up.
     pub(super) fn coordinator(&self) -> CoordinatorType {
         match self {
             Request::FindCoordinator { kind, .. } => *kind,
@@ -117,7 +117,7 @@ impl Request {
         }
     }
 
-    /// True if the transaction coordinator itself answers.
+    /// True if the request goes to the transaction coordinator.
     pub(super) fn asks_transaction_coordinator(&self) -> bool {
         !matches!(self, Request::FindCoordinator { .. } | Request::CommitOffsets { .. })
     }
@@ -228,7 +228,7 @@ impl Request {
     }
 }
 
-/// Returns the error that decides, if the partitions of a response have different ones.
+/// Returns the most severe of the per-partition errors in a response.
 fn check(codes: impl IntoIterator<Item = i16>) -> Result<Success> {
     let error = codes.into_iter().filter_map(code_error).min_by_key(|error| match error {
         ResponseError::OperationNotAttempted => 2,

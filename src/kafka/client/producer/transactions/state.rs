@@ -4,7 +4,7 @@
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum TransactionState {
     Uninitialized,
-    /// Waits for its first identity, or for the next epoch.
+    /// Waiting for InitProducerId: either the first, or an epoch bump.
     Initializing,
     Ready,
     InTransaction,

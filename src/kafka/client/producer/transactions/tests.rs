@@ -107,7 +107,7 @@ impl Rig {
         Some(name)
     }
 
-    /// Answers the request in flight. `epoch` is the producer's next one.
+    /// Responds to the request in flight. `epoch` is the producer's next one.
     fn answer(&mut self, code: i16, epoch: i16) -> Option<ProducerIdAndEpoch> {
         let answer = match self.sent.take().unwrap() {
             Request::FindCoordinator { .. } => {
@@ -173,7 +173,7 @@ impl Rig {
         self.transactions.answered(Answer::Failed(failure), self.now);
     }
 
-    /// Answers all requests without an error, and returns their names.
+    /// Responds to all requests with success, and returns their names.
     fn run(&mut self, epoch: i16) -> Vec<&'static str> {
         let mut names = Vec::new();
         while let Some(name) = self.send(false) {

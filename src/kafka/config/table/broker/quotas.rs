@@ -1,4 +1,4 @@
-//! Settings of quotas. They have their effect with `retrial serve` alone: a trial's clients have no quotas.
+//! Quota settings. They take effect only in `retrial serve`; clients in a trial have no quotas.
 
 use super::super::{int, long};
 

@@ -1,4 +1,4 @@
-//! Settings of users and their rights. They have their effect with `retrial serve` alone: a trial's clients are trusted.
+//! Authentication and authorization settings. They take effect only in `retrial serve`; clients in a trial are trusted.
 
 use super::super::{ANY_LONG, BOOLEAN, CLASS, LIST, PASSWORD, TEXT, int, list_of, long, one_of};
 

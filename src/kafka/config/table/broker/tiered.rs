@@ -1,4 +1,4 @@
-//! Settings of tiered storage, which does not exist here.
+//! Settings of tiered storage (KIP-405), which is not implemented.
 
 use super::super::{BOOLEAN, TEXT, double, int, long};
 
