@@ -1,4 +1,4 @@
-//! The settings that a node gets before it starts.
+//! A node's static configuration.
 
 use retrial_behaviour::Behaviour;
 
@@ -18,7 +18,7 @@ pub struct BrokerEndpoint {
     pub rack: Option<String>,
 }
 
-/// A topic that exists from the beginning. The first active controller creates it once the brokers are there.
+/// A topic that the first active controller creates as soon as the brokers have registered.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct InitialTopic {
@@ -28,52 +28,52 @@ pub struct InitialTopic {
     pub config: Vec<(String, String)>,
 }
 
-/// The settings of a node.
+/// The static configuration of a node.
 ///
-/// Its roles (`process.roles`) follow from where it is named: among the brokers, the voters, or both.
+/// Its roles (`process.roles`) follow from where its id appears: in `brokers`, in `voters`, or in both.
 #[derive(Clone, Debug)]
 #[allow(missing_docs)]
 pub struct NodeConfig {
     /// `node.id`
     pub broker_id: BrokerId,
-    /// A data directory that was used before must have the same id.
+    /// Must match the cluster id of an existing data directory.
     pub cluster_id: String,
     pub listen: Address,
-    /// Where nodes reach each other, if not at the same addresses as clients (`inter.broker.listener.name`). Then the
-    /// requests between nodes are served there alone.
+    /// The inter-node listener of each node, if separate from its client listener (`inter.broker.listener.name`).
+    /// Inter-node requests are then served only there.
     pub node_listeners: SortedMap<BrokerId, Address>,
     /// All brokers.
     pub brokers: Vec<BrokerEndpoint>,
-    /// How to reach the voters that are not brokers.
+    /// The endpoints of the controller-only nodes.
     pub controllers: Vec<BrokerEndpoint>,
     /// The voters of the metadata quorum, one of which is the active controller: `controller.quorum.voters`.
     pub voters: SortedSet<BrokerId>,
-    /// True if all nodes of the cluster run in this process. It has locked their directories, so no previous process of
-    /// any of them still runs.
+    /// True if all nodes of the cluster run in this process. It holds the locks on their directories, so no previous
+    /// process of any of them can still be running.
     pub one_process: bool,
     pub topics: Vec<InitialTopic>,
-    /// The share groups of a trial, with the settings that they have from the beginning.
+    /// The share groups of a trial, with their initial group configs.
     pub share_groups: SortedMap<String, Vec<(String, String)>>,
     /// The settings of `server.properties`.
     pub broker: BrokerConfig,
-    /// `None` in trials, whose clients may do everything.
+    /// `None` in trials, which have neither authentication nor authorization.
     pub security: Option<Arc<Security>>,
-    /// Historical behaviour of Kafka to bring back.
+    /// The historical bugs of Kafka to re-enable.
     pub behaviour: Behaviour,
 }
 
 impl NodeConfig {
-    /// Returns where a broker or a controller can be reached.
+    /// Returns the endpoint of a broker or a controller.
     pub fn endpoint(&self, id: BrokerId) -> Option<&BrokerEndpoint> {
         self.brokers.iter().chain(&self.controllers).find(|node| node.id == id)
     }
 
-    /// Returns where other nodes reach this one.
+    /// Returns the address at which other nodes reach `endpoint`.
     pub fn node_address(&self, endpoint: &BrokerEndpoint) -> Address {
         self.node_listeners.get(&endpoint.id).unwrap_or(&endpoint.advertised).clone()
     }
 
-    /// Returns name and protocol of the listener for clients.
+    /// Returns the name and security protocol of the client listener.
     pub fn client_listener(&self) -> (&str, SecurityProtocol) {
         let plaintext = (PLAINTEXT, SecurityProtocol::Plaintext);
         self.security.as_ref().map_or(plaintext, |it| (it.listener.as_str(), it.protocol))
@@ -89,12 +89,12 @@ impl NodeConfig {
         self.brokers.iter().any(|broker| broker.id == id)
     }
 
-    /// True unless the node is part of a trial without share groups, whose packets and tasks they would change.
+    /// False only in a trial without share groups, whose digest their packets and tasks would change.
     pub fn has_share_groups(&self) -> bool {
         self.security.is_some() || !self.share_groups.is_empty()
     }
 
-    /// True if this node votes.
+    /// True if this node is a voter of the metadata quorum.
     pub fn is_controller(&self) -> bool {
         self.voters.contains(&self.broker_id)
     }

@@ -1,4 +1,4 @@
-//! The surroundings that every part of a node shares: clock, disk, tasks, settings, metadata.
+//! What every component of a node shares: clock, disk, tasks, configuration and metadata.
 
 use std::{ops::Deref, sync::Arc};
 
@@ -7,16 +7,16 @@ use crate::{
     metadata::store::MetadataStore, runtime::runtime::Runtime,
 };
 
-/// The surroundings of a part. All clones are the same.
+/// A cheaply cloneable handle to the node's shared state.
 #[derive(Clone)]
 pub struct Context(Arc<Surroundings>);
 
-/// The parts behind a [`Context`].
+/// The state that a [`Context`] points to.
 pub struct Surroundings {
     pub runtime: Arc<Runtime>,
-    /// The settings of the node's start.
+    /// The static configuration.
     pub config: Arc<NodeConfig>,
-    /// The same with the changes since then.
+    /// The static configuration with dynamic changes applied.
     pub current_config: Arc<CurrentConfig>,
     pub events: Arc<dyn Observer>,
     pub metadata: Arc<MetadataStore>,
@@ -42,7 +42,7 @@ impl Deref for Context {
     }
 }
 
-/// So `context.now()` and `context.disk` are those of the runtime.
+/// Lets components write `context.now()` and `context.disk`.
 impl Deref for Surroundings {
     type Target = Runtime;
 

@@ -1,4 +1,4 @@
-//! The broker's settings as they are now: those of its start, and the changes since (`DynamicBrokerConfig`).
+//! The broker's effective configuration: the static settings plus dynamic changes (`DynamicBrokerConfig`).
 
 use tokio::sync::futures::Notified;
 
@@ -8,14 +8,14 @@ use crate::{
     metadata::subscriber::{ImageChange, Subscriber},
 };
 
-/// Parts read here what can change while the broker runs. The others read [`NodeConfig`].
+/// The source of settings that can change at run time. Static ones are read from [`NodeConfig`].
 pub struct CurrentConfig {
     node: Arc<NodeConfig>,
     now: Lock<Arc<BrokerConfig>>,
     changed: Notify,
 }
 
-/// Returns this broker's settings, with the changes since its start.
+/// Returns the layers of this broker's configuration: static, cluster-wide dynamic and per-broker dynamic.
 pub(crate) fn broker_layers<'a>(config: &'a NodeConfig, image: &'a Image) -> BrokerLayers<'a> {
     BrokerLayers {
         file: &config.broker.settings,
@@ -40,7 +40,7 @@ impl CurrentConfig {
         self.changed.notified()
     }
 
-    /// True if the settings of this broker are others after the change.
+    /// True if the change affects this broker's dynamic settings or the cluster-wide defaults.
     pub(crate) fn is_changed_by(&self, ImageChange { before, after, .. }: &ImageChange) -> bool {
         let nodes = [String::new(), self.node.broker_id.to_string()];
         nodes.iter().any(|node| before.broker_config(node) != after.broker_config(node))

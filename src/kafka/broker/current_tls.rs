@@ -1,4 +1,4 @@
-//! The TLS of the listener for clients, which gets other certificates while the broker runs (`SslFactory`).
+//! The TLS configuration of the client listener, whose certificates can be reloaded at run time (`SslFactory`).
 
 use retrial_config::changes_certificates;
 
@@ -10,7 +10,7 @@ use crate::{
     security::config::{Tls, TlsMaker},
 };
 
-/// The present TLS of a broker. Connections that are open keep theirs.
+/// The TLS configuration for new connections. Open connections keep the one that they were accepted with.
 pub struct CurrentTls {
     node: Arc<NodeConfig>,
     maker: Arc<dyn TlsMaker>,
@@ -30,8 +30,8 @@ impl CurrentTls {
         Arc::clone(&self.now.lock())
     }
 
-    /// Makes TLS with these settings. The certificate must name whom the present one names, unless the settings allow
-    /// another.
+    /// Builds a TLS configuration from `settings` without installing it. Fails if the certificate's subject or
+    /// alternative names change, unless `ssl.allow.dn.changes` or `ssl.allow.san.changes` permits that.
     pub(crate) fn renewed(&self, settings: &Settings) -> Result<Tls, String> {
         let before = self.get();
         let after = self.maker.make(settings)?;
@@ -51,8 +51,8 @@ impl CurrentTls {
         Ok(after)
     }
 
-    /// True if settings of this broker were set, perhaps to the same values, and certificates are among them. As in Kafka
-    /// the files are read again then.
+    /// True if this broker's dynamic settings were written and include certificates. As in Kafka, the files are
+    /// reloaded even if the values are unchanged.
     fn is_renewed_by(&self, change: &ImageChange) -> bool {
         let id = self.node.broker_id.to_string();
         let own = |image: &Image| image.broker_config(&id).map(std::ptr::from_ref);

@@ -1,4 +1,4 @@
-//! Gives observers the events of the broker.
+//! Reports the broker's events to an observer.
 
 use retrial_events::KnownProducer;
 use retrial_log::Log;
@@ -6,19 +6,20 @@ use retrial_protocol::batch::starts_with_partial;
 
 use crate::prelude::*;
 
-/// Receives the events in the order in which they happen. The broker waits for it, so it must return soon and must not
-/// call the broker.
+/// Receives the broker's events in order. It is called synchronously, so it must return quickly and must not call back
+/// into the broker.
 pub trait Observer: Send + Sync {
-    /// Takes an event at the moment at which it happens.
+    /// Receives an event as it happens.
     fn observe(&self, event: Event);
 
-    /// Receives the decisions in the record of committed metadata at this offset. Every broker reads every record.
+    /// Receives the events derived from the committed metadata record at this offset. Every node replays every record,
+    /// so an observer of several nodes sees each offset more than once.
     fn observe_metadata(&self, _offset: Offset, decisions: Vec<Event>) {
         decisions.into_iter().for_each(|event| self.observe(event));
     }
 }
 
-/// Returns the appends of the complete batches of fetched records.
+/// Returns one event for each complete batch in fetched records.
 pub(crate) fn replicated(records: &[u8]) -> impl Iterator<Item = LogChange> {
     let mut rest = records;
     std::iter::from_fn(move || {
@@ -36,7 +37,7 @@ pub(crate) fn replicated(records: &[u8]) -> impl Iterator<Item = LogChange> {
     })
 }
 
-/// Returns what the log knows of its producers, after it has built that state again.
+/// Returns the event that describes a log's producer state after a rebuild.
 pub(crate) fn producers_rebuilt(log: &Log) -> LogChange {
     let producers = log.active_producers().map(|producer| KnownProducer {
         id: producer.id.0,
@@ -50,7 +51,7 @@ pub(crate) fn producers_rebuilt(log: &Log) -> LogChange {
     }
 }
 
-/// Returns the number of records of a batch.
+/// Returns the number of offsets in `first..=last`.
 pub(crate) fn count(first: Offset, last: Offset) -> u32 {
     u32::try_from(last - first + 1).unwrap_or(u32::MAX)
 }

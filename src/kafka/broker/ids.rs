@@ -3,8 +3,8 @@
 use retrial_log::id_to_text;
 use uuid::Uuid;
 
-/// Returns a new id (`Uuid.randomUuid`). Its text does not begin with `-`, which a command line would take for a flag.
-/// The ids that Kafka reserves are not random.
+/// Generates a random id (`Uuid.randomUuid`). Its text form never starts with `-`, which a command line would parse as
+/// a flag. Kafka's reserved ids are not version 4 UUIDs, so they cannot occur.
 pub(crate) fn draw_id(rng: &mut impl rand::Rng) -> Uuid {
     loop {
         let mut bytes = [0; 16];

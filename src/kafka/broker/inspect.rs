@@ -1,4 +1,4 @@
-//! A running broker seen from inside, for tests that look at a replica's state or change a log behind its back.
+//! White-box access to a running broker, for tests that examine a replica or modify its log directly.
 
 use crate::prelude::*;
 use crate::{
@@ -9,7 +9,7 @@ use crate::{
     storage::logs::Logs,
 };
 
-/// One process of a broker; stays valid after the broker has stopped.
+/// A handle to one broker process. It stays valid after the broker has stopped.
 #[derive(Clone)]
 pub struct Inspector {
     logs: Logs,
@@ -19,11 +19,11 @@ pub struct Inspector {
 /// One partition of an inspected broker.
 pub struct InspectedPartition(Context, Arc<Partition>);
 
-/// A write with `acks=all` whose answer is not due yet.
+/// A write with `acks=all` that may not be acknowledged yet.
 pub struct PendingWrite(Written);
 
 impl Node {
-    /// Returns a view of the node's insides, for tests.
+    /// Returns a handle to the node's internals, for tests.
     pub fn inspector(&self) -> Inspector {
         Inspector {
             logs: self.storage.logs.clone(),
@@ -61,19 +61,19 @@ impl InspectedPartition {
         self.1.log().end_offset()
     }
 
-    /// Truncates the log as an unclean election may.
+    /// Truncates the log, as an unclean leader election can.
     pub fn truncate_to(&self, offset: Offset) {
         let now = self.0.wall_time();
         self.1.log().truncate_to(offset, now).expect("the disk is well");
     }
 
-    /// Appends a client's batch with `acks=all`, which the partition must lead.
+    /// Appends a client's batch with `acks=all`. Panics if the append is rejected, for example on a follower.
     pub fn write(&self, records: &Bytes) -> PendingWrite {
         let written = self.1.write(records, AppendOrigin::Client, RequiredAcks::All);
         PendingWrite(written.unwrap_or_else(|error| panic!("refused: {:?}", error.code())))
     }
 
-    /// True if all in-sync replicas have the write, false if some do not yet.
+    /// True if all in-sync replicas have the write. Fails if the broker has lost leadership or the partition is gone.
     pub fn is_acknowledged(&self, write: &PendingWrite) -> Result<bool, ResponseError> {
         self.1.check_acks(&write.0).map(|state| state != AcksState::Waiting)
     }

@@ -1,10 +1,35 @@
-//! The broker's async shell: everything that waits, around state machines that never do.
+//! A Kafka node, acting as broker, KRaft controller or both: the async runtime around the sans-io state machines of the
+//! other `kafka` crates.
 //!
-//! `node` builds the parts and connects them. ARCHITECTURE.md has a map of the folders. There is one task per
-//! connection, and a fixed number of others, but never a task or a timer per partition, request or group.
+//! [`Node`] is the entry point. It does all I/O through `retrial-env`, so the same code runs in the simulator and on
+//! real sockets and files. There is one task per connection and a fixed number of others, never one per partition,
+//! request or group. A request goes from `server` to its handler in `api`, and from there to a partition, a coordinator
+//! or the quorum. Responses are sent in request order.
 //!
-//! A request goes from `server` (frames, dispatch) to `api` (one file per API) to `partition` and `groups`. Answers go
-//! back in the order of the requests.
+//! # Modules
+//!
+//! | module | contents |
+//! |---|---|
+//! | `node` | builds, wires, starts and stops all components |
+//! | `config`, `current_config`, `current_tls` | static configuration, dynamic configuration, TLS certificates |
+//! | `context` | the clock, disk, configuration and metadata that most components share |
+//! | `runtime` | tasks, timers, waiters, the disk queue and shutdown; independent of Kafka |
+//! | `server` | listeners, connections, SASL authentication and request dispatch |
+//! | `security` | listener security and authorization |
+//! | `quotas` | client and replication quotas |
+//! | `api` | one handler per Kafka API, and the table of served versions |
+//! | `fetch_sessions` | incremental fetch sessions (KIP-227) and delayed fetches |
+//! | `partition` | one replica: its log, its replication state and its waiting requests |
+//! | `replication` | replica fetchers, ISR changes, creation and deletion of replicas |
+//! | `storage` | the log directory: recovery, checkpoints, retention and compaction |
+//! | `metadata`, `publisher` | the metadata log and image, and applying changes to the components |
+//! | `quorum` | this node's Raft replica, and the active controller |
+//! | `controller` | registration, heartbeats and forwarding to the active controller |
+//! | `coordinators` | the runtime shared by all coordinators |
+//! | `groups`, `transactions`, `share` | consumer groups, transactions and share groups (KIP-932) |
+//! | `peer` | a connection to another node |
+//! | `ids` | random UUIDs |
+//! | `events`, `readiness`, `inspect` | observing a node from outside: events, start-up progress, test access |
 
 mod api;
 mod config;

@@ -1,6 +1,6 @@
-//! The composition root: builds the parts of a node, gives each what it needs, starts and stops them.
+//! The composition root: builds a node's components, wires them together, and starts and stops them.
 //!
-//! This is the only file that knows all parts.
+//! No other module depends on all of them.
 
 use futures_util::future::try_join_all;
 use retrial_env::{Listener, Network};
@@ -75,10 +75,10 @@ use crate::{
     },
 };
 
-/// The logs that a stopping broker closes side by side. Each of them waits for several syncs.
+/// How many logs are closed concurrently at shutdown. Each waits for several syncs.
 const CLOSED_AT_ONCE: usize = 32;
 
-/// Why a node did not start, or stopped by itself.
+/// Why a node failed to start or stopped on its own.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
     #[error("failed to listen on {address}: {source}")]
@@ -97,24 +97,24 @@ pub enum NodeError {
     Shutdown(io::Error),
 }
 
-/// A broker, a controller or both, which listens.
+/// A running node: a broker, a controller or both.
 pub struct Node {
     pub(super) basis: Basis,
     pub(super) storage: Storage,
     last_shutdown: LastShutdown,
     server: Arc<Server>,
-    /// For other nodes. It has quotas of its own, so that clients cannot lock them out.
+    /// Serves other nodes. It has its own connection limits, so that clients cannot lock them out.
     node_server: Arc<Server>,
-    /// Those that an operator adds while the broker runs.
+    /// The listeners that are added dynamically.
     added: AddedListeners,
-    /// Only for other nodes, if they do not connect where clients do.
+    /// The inter-node listener, if separate from the client listener.
     node_listener: Option<Box<dyn Listener>>,
-    /// For clients. If it is for them alone, it listens once the broker serves them.
+    /// The client listener. If nodes have a separate one, it is opened only when the broker is ready for clients.
     listener: Option<Box<dyn Listener>>,
     pub(super) listening: Arc<Signal<bool>>,
 }
 
-/// The parts that most others hold.
+/// The components that most others depend on.
 pub(super) struct Basis {
     pub context: Context,
     tls: Option<Arc<CurrentTls>>,
@@ -123,7 +123,7 @@ pub(super) struct Basis {
     connector: Connector,
 }
 
-/// The logs, and what maintains them.
+/// The logs and their maintenance.
 pub(super) struct Storage {
     pub logs: Logs,
     shared: Arc<Shared>,
@@ -131,7 +131,9 @@ pub(super) struct Storage {
 }
 
 impl Node {
-    /// Recovers the data directory, starts all parts, and listens.
+    /// Recovers the data directory, starts all components and opens the listener.
+    ///
+    /// Fails if the directory belongs to another node or cluster, if recovery fails, or if the address cannot be bound.
     pub async fn start(
         env: Env,
         config: NodeConfig,
@@ -188,16 +190,17 @@ impl Node {
         })
     }
 
-    /// Serves until the storage fails or `stop` completes; then closes everything in order.
+    /// Serves until `stop` completes, then shuts down gracefully. Returns an error if the node fails first, for example
+    /// on a storage error.
     pub async fn run(self, stop: impl Future<Output = ()>) -> Result<(), NodeError> {
         self.run_until(stop, std::future::ready(())).await
     }
 
-    /// Runs like [`Node::run`], for several nodes that stop together.
+    /// Like [`Node::run`], for several nodes that stop together.
     ///
-    /// Once this node has the controller's leave it begins to wait for `others`, which want theirs. A majority of
-    /// voters must stay as long, or the last brokers wait in vain (`KafkaRaftServer.shutdown`, and
-    /// `KafkaClusterTestKit.close` for several).
+    /// After its own controlled shutdown the node keeps serving the quorum until `others` completes. A majority of
+    /// voters must stay up until every broker has finished, or the last ones would time out
+    /// (`KafkaRaftServer.shutdown`, `KafkaClusterTestKit.close`).
     pub async fn run_until(
         self,
         stop: impl Future<Output = ()>,
@@ -207,7 +210,7 @@ impl Node {
         let Basis { context, quorum, registration, .. } = &self.basis;
         let Surroundings { config, metadata, .. } = &**context;
         let opening = async {
-            // In one process all brokers start together, and a client that comes earlier would find only some of them.
+            // All brokers of one process start together, and an early client would otherwise see only some of them.
             match config.one_process {
                 true => readiness.wait_for_brokers().await,
                 false => metadata.wait_until_open().await,
@@ -223,7 +226,7 @@ impl Node {
             nodes: self.node_listener.map(OpenListener::new),
             listening: &self.listening,
         };
-        // Clients connect as before until the broker has the controller's leave.
+        // Keep accepting clients until the controlled shutdown has completed.
         let leave = async {
             stop.await;
             registration.shut_down(context).await;
@@ -245,12 +248,12 @@ impl Node {
     }
 }
 
-/// Accepts the connections of a node.
+/// Accepts connections on all of a node's listeners.
 struct Reception<'a> {
     context: &'a Context,
     server: &'a Arc<Server>,
     node_server: &'a Arc<Server>,
-    /// `None` once clients are refused.
+    /// `None` once clients are no longer accepted.
     added: Option<AddedListeners>,
     clients: Option<OpenListener>,
     nodes: Option<OpenListener>,
@@ -258,8 +261,8 @@ struct Reception<'a> {
 }
 
 impl Reception<'_> {
-    /// Accepts connections until `end` completes or the node stops. `opening` returns the listener for clients, if there
-    /// is none yet.
+    /// Accepts connections until `end` completes or the node stops. `opening` yields the client listener if it is not
+    /// open yet.
     async fn accept_until(
         &mut self,
         end: impl Future<Output = ()>,
@@ -300,7 +303,7 @@ impl Reception<'_> {
         }
     }
 
-    /// Refuses clients from now on (`SocketServer.stopProcessingRequests`), if they have a listener of their own.
+    /// Stops serving clients (`SocketServer.stopProcessingRequests`), provided that nodes have a separate listener.
     fn refuse_clients(&mut self) {
         if self.nodes.is_some() {
             if let Some(mut added) = self.added.take() {
@@ -392,7 +395,7 @@ impl Basis {
         Storage { logs, shared: Arc::new(shared), upkeep: Arc::new(upkeep) }
     }
 
-    /// Returns the parts that requests use, and what the tasks for transactions take from them.
+    /// Builds the handlers' services. Also returns the queues of the marker task and the verification task.
     fn services(
         &self,
         env: &Env,
@@ -507,14 +510,14 @@ impl Basis {
             let task = RegistrationTask::new(state, channels, previous_epoch);
             self.context.tasks.spawn("registration", Box::pin(task.run()));
         } else {
-            // Only a broker has partitions that old metadata could harm.
+            // Only a broker has partitions that stale metadata could damage.
             self.context.metadata.caught_up.set(true);
         }
     }
 }
 
 impl Storage {
-    /// Returns the parts that follow the metadata, in the order in which they apply a change.
+    /// Returns the metadata subscribers, in the order in which they apply a change.
     fn subscribers(
         &self,
         basis: &Basis,
@@ -565,7 +568,7 @@ impl Storage {
         IsrChecks::new(Arc::clone(&self.upkeep), alter_partition)
     }
 
-    /// Syncs every log, writes the checkpoints, and leaves the mark of a clean shutdown.
+    /// Syncs every log, writes the checkpoints, and writes the clean shutdown file.
     async fn close(&self, basis: &Basis, last_shutdown: LastShutdown) -> Result<(), NodeError> {
         let Basis { context, quorum, registration, .. } = basis;
         let Surroundings { config, metadata, .. } = &**context;
@@ -580,7 +583,7 @@ impl Storage {
         if let Some(error) = context.shutdown.failure() {
             return Err(error.into());
         }
-        // The logs of a process that never opened them are as the last process left them.
+        // If this process never opened the logs they were not recovered, so an unclean state must stay unclean.
         if last_shutdown.kind == LogShutdown::Clean || metadata.is_published() {
             let epoch = match registration.epoch() {
                 BrokerEpoch::NONE => last_shutdown.broker_epoch,

@@ -1,4 +1,4 @@
-//! One connection to another node: a request, its answer, the next request.
+//! A connection to another node, with one request in flight at a time.
 
 use retrial_protocol::{
     codecs::Request,
@@ -37,7 +37,7 @@ pub(crate) struct Connector {
 pub(crate) struct Peer {
     connector: Connector,
     address: Address,
-    /// How long an answer may take.
+    /// The request timeout, including the time to connect.
     timeout: Duration,
     connection: Option<(Stream, FrameReader)>,
     correlation: i32,
@@ -50,7 +50,7 @@ impl Connector {
         Connector { context, client_id }
     }
 
-    /// Returns a node to send requests to. The first request connects.
+    /// Returns a handle to the node at `address`. It connects lazily, at the first request.
     pub(crate) fn peer(&self, address: Address, timeout: Duration) -> Peer {
         Peer { connector: self.clone(), address, timeout, connection: None, correlation: 0 }
     }
@@ -61,17 +61,17 @@ impl Peer {
         self.connection.is_some()
     }
 
-    /// Sets where the next connection goes.
+    /// Sets the address for the next connection.
     pub(crate) fn moved_to(&mut self, address: Address) {
         self.address = address;
     }
 
-    /// Closes the connection after a request was given up, because the next request must not get its answer.
+    /// Closes the connection after a request was abandoned, so that the next request cannot receive its response.
     pub(crate) fn disconnect(&mut self) {
         self.connection = None;
     }
 
-    /// Sends a request and waits for its answer. After a failure the next request makes a new connection.
+    /// Sends a request and waits for the response. After a failure the next request reconnects.
     pub(crate) async fn ask<R: Request>(
         &mut self,
         version: i16,
@@ -84,7 +84,7 @@ impl Peer {
         Ok(decode_response(answer, self.correlation, version)?)
     }
 
-    /// Sends an encoded request and returns the answer as it comes.
+    /// Sends an encoded request and returns the undecoded response.
     pub(crate) async fn ask_bytes(&mut self, frame: Bytes) -> Result<Bytes, PeerError> {
         let context = self.connector.context.clone();
         let deadline = context.now() + self.timeout;

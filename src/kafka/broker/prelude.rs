@@ -1,4 +1,4 @@
-//! The names of other crates that many files of this one need, and all of Kafka's requests and responses.
+//! Common imports, including all of Kafka's request and response types.
 
 pub(crate) use std::{
     collections::{BTreeMap, HashSet, VecDeque},

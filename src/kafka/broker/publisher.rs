@@ -1,7 +1,7 @@
-//! Applies committed metadata to the parts of the broker (`MetadataLoader`, `BrokerMetadataPublisher`).
+//! Applies committed metadata to the broker's components (`MetadataLoader`, `BrokerMetadataPublisher`).
 //!
-//! It begins once the controller says that the broker has caught up. An older image would make it open logs, and move
-//! logs aside, that are not its own any more. It also has the quorum's task write snapshots of what is loaded.
+//! It starts only when the controller reports that the broker has caught up: a stale image would make it open or set
+//! aside the wrong logs. It also triggers snapshots of the loaded metadata.
 
 use crate::prelude::*;
 use crate::{
@@ -17,7 +17,7 @@ use crate::{
 pub(crate) struct Publisher {
     pub context: Context,
     pub quorum: Quorum,
-    /// They apply a change in this order.
+    /// Each change is applied in this order.
     pub subscribers: Vec<Arc<dyn Subscriber>>,
 }
 
@@ -90,7 +90,7 @@ impl Publisher {
         let own = loaded.image.broker(self.context.config.broker_id);
         let is_unfenced = own.is_some_and(|broker| !broker.fenced);
         let has_topics = self.context.config.topics.is_empty() || loaded.has_had_topics;
-        // A node that is only a controller has nothing to wait for.
+        // A controller-only node has nothing to wait for.
         if !self.context.config.is_broker() || (is_unfenced && has_topics) {
             store.open();
         }

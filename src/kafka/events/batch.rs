@@ -1,34 +1,34 @@
-//! Identifies a batch in a log, and says what a log knows of the batches of producers.
+//! Batch identities and producer state, as log events carry them.
 
 use retrial_types::{Offset, TransactionResult};
 use serde::Serialize;
 
-/// A batch in a log, with the epoch and checksum that identify it.
+/// The offset range of a batch, with the leader epoch and checksum that identify it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 #[allow(missing_docs)]
 pub struct BatchAt {
     pub base: Offset,
     pub last: Offset,
-    /// The epoch of the leader that appended it first.
+    /// The epoch of the leader that first appended it.
     pub epoch: i32,
     pub checksum: u32,
 }
 
-/// The part that a batch has in a transaction.
+/// The transactional attributes of a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct TransactionPart {
-    /// The epoch of its producer.
+    /// The producer epoch.
     pub producer_epoch: i16,
-    /// If it ends the transaction: how, and the epoch of the coordinator that sent it.
+    /// For a transaction marker: commit or abort, and the coordinator epoch.
     pub marker: Option<(TransactionResult, i32)>,
 }
 
-/// The state that a log keeps of one producer.
+/// One producer's entry in a log's producer state.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct KnownProducer {
     /// The producer id.
     pub id: i64,
-    /// The offset of its last record; `None` if its epoch has none.
+    /// The offset of its last record; `None` if it has written none in its current epoch.
     pub last: Option<Offset>,
     /// The first offset of its open transaction.
     pub open_from: Option<Offset>,

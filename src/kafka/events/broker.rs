@@ -1,4 +1,4 @@
-//! Events of one broker as a whole.
+//! Events that concern a whole node.
 
 use std::sync::Arc;
 
@@ -7,19 +7,20 @@ use serde::Serialize;
 
 use super::NodeName;
 
-/// An event of a node as a whole.
+/// An event that concerns a whole node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 #[allow(missing_docs)]
 pub enum BrokerEvent {
-    /// Its logs are recovered, and it listens.
+    /// The broker has recovered its logs and applied its first metadata image.
     Started,
-    /// The disk failed, and the broker stops.
+    /// A storage error occurred, and the broker shuts down.
     StorageFailed { error: Arc<str> },
-    /// The machine voted for a controller of that quorum epoch.
+    /// The node voted for `candidate` as quorum leader in this epoch.
     Voted { epoch: i32, candidate: NodeName },
-    /// A node starts in this epoch of the quorum. `chosen` is the leader that it knows, or else its candidate.
+    /// The node started and read its quorum state from disk. `chosen` is the leader of that epoch if known, otherwise
+    /// the candidate that it voted for.
     ElectionRead { epoch: i32, chosen: Option<NodeName> },
-    /// The broker has applied the metadata before `upto`.
+    /// The node has applied the metadata records below offset `upto`.
     MetadataApplied { upto: Offset },
 }

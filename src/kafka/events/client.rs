@@ -1,4 +1,4 @@
-//! Events inside of a client: retries, membership, positions and commits.
+//! Client-side events: retries, group membership, positions and commits.
 
 use std::sync::Arc;
 
@@ -7,23 +7,23 @@ use serde::Serialize;
 
 use super::{Failure, LeaveReason, NodeName, OffsetReach, Outcome, PositionReason};
 
-/// The occasion of a commit.
+/// What triggered an offset commit.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 #[allow(missing_docs)]
 pub enum CommitKind {
     Sync,
     Async,
     Auto,
-    /// The auto-commit that `close()` makes.
+    /// The auto-commit in `close()`.
     Close,
 }
 
-/// An event inside a producer or a consumer.
+/// An event in a producer or a consumer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 #[allow(missing_docs)]
 pub enum ClientEvent {
-    /// The producer sent a batch again, because the broker's answer was an error or did not come.
+    /// The producer retried a batch after an error response or no response.
     BatchRetried {
         partition: TopicPartition,
         base_sequence: i32,
@@ -37,26 +37,26 @@ pub enum ClientEvent {
     Revoked {
         partitions: Vec<TopicPartition>,
     },
-    /// The partitions were taken away, and the member had no chance to commit.
+    /// The consumer lost these partitions without a chance to commit their offsets.
     Lost {
         partitions: Vec<TopicPartition>,
     },
-    /// The member left the group by itself: it closed, or `max.poll.interval.ms` passed.
+    /// The consumer left the group on its own initiative, for example on `close()` or after `max.poll.interval.ms`.
     LeftGroup {
         reason: LeaveReason,
     },
-    /// The member stopped its heartbeats and did not leave its group, which keeps it until its session ends. Static
-    /// members do so instead of leaving.
+    /// The consumer stopped sending heartbeats without leaving the group, so it remains a member until its session
+    /// times out. Static members do this instead of leaving.
     WentSilent {
         reason: LeaveReason,
     },
-    /// The consumer begins to read the partition at `offset`, for this reason.
+    /// The consumer set its position in the partition to `offset`; `why` says where that came from.
     PositionSet {
         partition: TopicPartition,
         offset: Offset,
         why: PositionReason,
     },
-    /// The partition's leader sent the consumer to a follower in the same rack.
+    /// The leader redirected the consumer to a follower in its rack (KIP-392).
     ReadsFrom {
         partition: TopicPartition,
         broker: NodeName,
@@ -70,17 +70,18 @@ pub enum ClientEvent {
         outcome: Outcome,
         offsets: Vec<OffsetReach>,
     },
-    /// A call of the client or of the application failed; the name is the Java client's exception.
+    /// A client or application call failed. `name` is the corresponding exception of the Java client.
     Error {
         name: Arc<str>,
         message: Arc<str>,
     },
-    /// The producer raised its own epoch after an error in the sequence of these partitions.
+    /// The producer bumped its epoch after a sequence error in these partitions.
     EpochBumped {
         epoch: i16,
         partitions: Vec<TopicPartition>,
     },
-    /// A share consumer has the leader's answer to its acknowledgement of these records, or has given up waiting for it.
+    /// A share consumer's acknowledgement of these records completed: the leader responded, or the consumer stopped
+    /// waiting.
     Acknowledged {
         partition: TopicPartition,
         offsets: Vec<Offset>,
@@ -90,7 +91,7 @@ pub enum ClientEvent {
 }
 
 impl ClientEvent {
-    /// Returns the partition of an event that is about one.
+    /// Returns the event's partition, if it concerns exactly one.
     pub fn partition(&self) -> Option<&TopicPartition> {
         match self {
             ClientEvent::BatchRetried { partition, .. }

@@ -1,4 +1,4 @@
-//! Defines the events of a broker: all families that its parts report.
+//! The top-level type of all events that a node reports.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use super::{
     TransactionChange,
 };
 
-/// An event of a node, by the thing that it changed.
+/// An event of a node, grouped by subject.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum Event {
@@ -22,7 +22,7 @@ pub enum Event {
     Transaction { transactional_id: Arc<str>, change: TransactionChange },
 }
 
-/// Makes each change an event, with the name of what it changed.
+/// Implements `of`, which wraps a change and its subject in an [`Event`].
 macro_rules! changes {
     ($($family:ident($change:ty) $of:ident: $name:ty;)*) => {$(
         impl $change {

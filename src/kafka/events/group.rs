@@ -1,4 +1,4 @@
-//! Changes of a consumer group, as its coordinator decides them.
+//! Events of a consumer group or a share group.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::{PositionReason, RemovalReason, Settlement, SharedRecords};
 
-/// Everything below `offset` of a partition, as a commit or a position covers it.
+/// A partition and an offset in it. As a commit or a position, it covers all records below `offset`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[allow(missing_docs)]
 pub struct OffsetReach {
@@ -21,21 +21,21 @@ impl From<(TopicPartition, Offset)> for OffsetReach {
     }
 }
 
-/// The offsets of a group that a coordinator has read from its log.
+/// A group's offsets, as a coordinator loaded them from its log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct LoadedOffsets {
-    /// The offsets that are in force.
+    /// The committed offsets.
     pub committed: Vec<OffsetReach>,
-    /// The ids of the producers that have offsets in an open transaction.
+    /// The ids of the producers with pending offsets in an open transaction.
     pub open: Vec<i64>,
 }
 
-/// `member` is a member's id in the group, and `client` the machine from which it joined.
+/// A change of a group. `member` is a member id, and `client` the machine from which that member joined.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 #[allow(missing_docs)]
 pub enum GroupChange {
-    /// A static member that comes back joins under another id; the old id is fenced.
+    /// A member joined the group. A returning static member joins under a new id, and its old id is fenced.
     MemberJoined {
         member: Arc<str>,
         client: Arc<str>,
@@ -48,32 +48,33 @@ pub enum GroupChange {
     RebalanceStarted {
         reason: Arc<str>,
     },
-    /// The generation's assignment is decided and durable. Members and owners are clients; the owners are known only for
-    /// protocol type `consumer`. With KIP-848 the generation is the group's epoch, which all members have reached.
+    /// A rebalance completed, and the generation's assignment is durable. Members and owners are client names; owners
+    /// are known only for protocol type `consumer`. With KIP-848, `generation` is the group epoch, which all members
+    /// have reached.
     Generation {
         generation: i32,
         members: Vec<Arc<str>>,
         owners: Vec<(TopicPartition, Arc<str>)>,
     },
-    /// A coordinator read the group from its log. The rebalance that an earlier coordinator had begun is forgotten.
+    /// A coordinator loaded the group from its log. A rebalance that the previous coordinator had started is discarded.
     Loaded {
         generation: i32,
         members: Vec<Arc<str>>,
-        /// Apache Kafka does not show them.
+        /// `None` on Apache Kafka, where they cannot be observed.
         offsets: Option<Box<LoadedOffsets>>,
     },
-    /// The coordinator accepted a commit.
+    /// The coordinator accepted an offset commit.
     OffsetsCommitted {
         client: Arc<str>,
         offsets: Vec<OffsetReach>,
     },
-    /// The coordinator accepted offsets of an open transaction. They come into force if it is committed.
+    /// The coordinator accepted offsets in an open transaction. They take effect if the transaction commits.
     OffsetsPending {
         producer_id: i64,
         client: Arc<str>,
         offsets: Vec<OffsetReach>,
     },
-    /// The coordinator deleted committed offsets: the group had no members for too long, or the topic was deleted.
+    /// The coordinator deleted committed offsets, because they expired in an empty group or their topic was deleted.
     OffsetsRemoved {
         partitions: Vec<TopicPartition>,
     },
@@ -81,47 +82,49 @@ pub enum GroupChange {
         client: Arc<str>,
         error: Arc<str>,
     },
-    /// All members have joined the generation, by their ids. Their assignment is not decided yet.
+    /// The join phase of a rebalance ended with these member ids. The assignment is still to come.
     GenerationFormed {
         generation: i32,
         members: Vec<Arc<str>>,
     },
-    /// A transaction ended, and its offsets are committed or dropped. Those that a later commit has replaced are left
-    /// out.
+    /// A transaction ended, and its pending offsets were committed or discarded. Offsets that a later commit has
+    /// superseded are omitted.
     TransactionEnded {
         producer_id: i64,
         result: TransactionResult,
         offsets: Vec<OffsetReach>,
     },
-    /// A group of KIP-848 made a durable step towards the assignment of its epoch. Members and owners are clients.
+    /// A KIP-848 group persisted a reconciliation step towards the target assignment of its epoch. Members and owners
+    /// are client names.
     Reconciling {
         epoch: i32,
         members: Vec<Arc<str>>,
         owners: Vec<(TopicPartition, Arc<str>)>,
-        /// The partitions that members must give up, and still have.
+        /// The partitions that members have been asked to revoke but still own.
         revoking: Vec<(TopicPartition, Arc<str>)>,
-        /// True if the group has members of both protocols.
+        /// True if the group has members of both the classic and the consumer protocol.
         is_mixed: bool,
     },
-    /// A partition's leader read the state of a share group. It knows no locks of earlier leaders.
+    /// A partition leader loaded a share group's state. Record locks do not survive a leader change.
     ShareLoaded {
         partition: TopicPartition,
         start: Offset,
         why: PositionReason,
     },
-    /// A partition's leader locked records for a member of a share group.
+    /// A member of a share group acquired records: the partition leader locked them for it.
     Acquired {
         client: Arc<str>,
         records: SharedRecords,
     },
-    /// A member's lock ended. Records that are given up have reached the limit of deliveries.
+    /// A member's lock on records ended. `is_given_up` is true if they were archived because they reached the delivery
+    /// count limit.
     Settled {
         client: Arc<str>,
         records: SharedRecords,
         how: Settlement,
         is_given_up: bool,
     },
-    /// A share group has finished all records before `start`.
+    /// The share-partition start offset advanced: all records before `start` are acknowledged or archived.
     ShareAdvanced {
         partition: TopicPartition,
         start: Offset,
@@ -129,7 +132,7 @@ pub enum GroupChange {
 }
 
 impl GroupChange {
-    /// Returns the owner of each partition, if the change says that.
+    /// Returns the owner of each partition, if the change carries an assignment.
     pub fn owners(&self) -> Option<&[(TopicPartition, Arc<str>)]> {
         match self {
             GroupChange::Generation { owners, .. } | GroupChange::Reconciling { owners, .. } => {

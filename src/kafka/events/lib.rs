@@ -1,7 +1,21 @@
-//! Names what happens in a cluster: the events of brokers, coordinators and clients, as plain data.
+//! The events that brokers, coordinators and clients report, as plain data. A trial records them in its history.
 //!
-//! Each family of events is about one subject. Events about one partition or one group are changes of it; the history
-//! has its name beside them.
+//! Events are grouped into families by subject. The `*Change` types omit their subject (a partition, a group or a
+//! transactional id), which [`Event`] adds.
+//!
+//! # Modules
+//!
+//! | module | contents |
+//! |---|---|
+//! | `event` | [`Event`], any event of a node |
+//! | `broker` | [`BrokerEvent`]: start-up, votes and storage failures |
+//! | `log`, `batch` | [`LogChange`]: appends, flushes, truncation and recovery |
+//! | `replica` | [`ReplicaChange`]: roles, high watermarks and ISR requests |
+//! | `metadata` | [`PartitionChange`] and [`ClusterEvent`]: what the controller committed |
+//! | `group`, `share` | [`GroupChange`]: membership, assignments, offsets and record locks |
+//! | `transaction` | [`TransactionChange`]: the states of a transactional id |
+//! | `client` | [`ClientEvent`]: retries, positions and commits |
+//! | `outcome`, `reason`, `node` | call outcomes, reasons and machine names, shared by the families |
 
 mod batch;
 mod broker;

@@ -12,16 +12,16 @@ use super::{BatchAt, KnownProducer, TransactionPart};
 #[serde(tag = "event", rename_all = "kebab-case")]
 #[allow(missing_docs)]
 pub enum LogChange {
-    /// Recovery read the log and removed `cut_bytes` of a torn tail.
+    /// The log was recovered at start-up. `cut_bytes` is the size of the corrupt or incomplete tail that was truncated.
     Recovered {
         end: Offset,
         cut_bytes: u64,
     },
-    /// A leader appended one batch from a producer. `base_sequence` is -1 if the producer is not idempotent.
+    /// The leader appended a producer's batch. `base_sequence` is -1 if the producer is not idempotent.
     Appended {
         base_offset: Offset,
         records: u32,
-        /// The leader's epoch and the batch's checksum identify the batch at its offset.
+        /// The leader epoch, which together with the checksum identifies the batch at its offset.
         epoch: i32,
         checksum: u32,
         producer_id: i64,
@@ -29,7 +29,7 @@ pub enum LogChange {
         #[serde(skip_serializing_if = "Option::is_none")]
         transaction: Option<TransactionPart>,
     },
-    /// A leader recognised a retry and answered with the offsets of the first append.
+    /// The leader recognised a duplicate batch and responded with the offsets of the original.
     Deduplicated {
         base_offset: Offset,
         base_sequence: i32,
@@ -37,7 +37,8 @@ pub enum LogChange {
     AppendRejected {
         error: Arc<str>,
     },
-    /// A batch that is not from a producer came into the log: from the leader's log, or into the metadata log.
+    /// A batch was appended that did not come from a producer: a follower fetched it, or it belongs to the metadata
+    /// log.
     Replicated {
         base_offset: Offset,
         records: u32,
@@ -51,29 +52,29 @@ pub enum LogChange {
         from: Offset,
         to: Offset,
     },
-    /// The log is empty and continues at `offset`.
+    /// The log was truncated fully: it is empty and starts at `offset`.
     Restarted {
         offset: Offset,
     },
     StartMoved {
         offset: Offset,
     },
-    /// Compaction rewrote batches before `upto`.
+    /// Compaction rewrote batches below offset `upto`.
     Cleaned {
         upto: Offset,
     },
-    /// All batches of the log, as read from its disk after a recovery and at the end.
+    /// All batches of the log, read from disk after a recovery and at the end of the trial.
     Found {
         batches: Vec<BatchAt>,
     },
-    /// Bytes of a batch were changed on the disk.
+    /// A fault corrupted a batch on disk.
     Damaged {
         base: Offset,
         last: Offset,
         how: Arc<str>,
     },
-    /// A recovery or a truncation has built the state of the producers again. The log starts at `start`, and `aborted` has
-    /// the offsets of the markers in its index of aborted transactions.
+    /// The producer state was rebuilt after a recovery or a truncation. `start` is the log start offset, and `aborted`
+    /// holds the offsets of the abort markers in the transaction index.
     ProducersRebuilt {
         start: Offset,
         producers: Vec<KnownProducer>,
@@ -82,7 +83,7 @@ pub enum LogChange {
 }
 
 impl LogChange {
-    /// Returns the batch that came into the log, if one did.
+    /// Returns the batch that this change appended, if any.
     pub fn batch(&self) -> Option<BatchAt> {
         let (LogChange::Appended { base_offset, records, epoch, checksum, .. }
         | LogChange::Replicated { base_offset, records, epoch, checksum }) = *self

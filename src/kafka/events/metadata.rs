@@ -1,4 +1,4 @@
-//! Decisions of the controller, as committed metadata tells them.
+//! Events of the controller, derived from committed metadata records.
 
 use std::sync::Arc;
 
@@ -6,19 +6,19 @@ use serde::Serialize;
 
 use super::NodeName;
 
-/// The kind of an election, by the leader that it gave the partition.
+/// The kind of a partition leader election.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ElectionKind {
-    /// The leader is in the ISR, or is known to have every committed record.
+    /// The new leader was in the ISR, or is otherwise known to have every committed record.
     Clean,
-    /// The leader may lack committed records.
+    /// The new leader may be missing committed records.
     Unclean,
     /// No replica could be elected.
     Leaderless,
 }
 
-/// A decision on one partition.
+/// A change that the controller made to one partition.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 #[allow(missing_docs)]
@@ -31,7 +31,7 @@ pub enum PartitionChange {
         epoch: i32,
         partition_epoch: i32,
     },
-    /// The partition has another leader, the same one in a new epoch, or none.
+    /// The partition has a new leader, the same leader in a new epoch, or no leader.
     Elected {
         leader: Option<NodeName>,
         was: Option<NodeName>,
@@ -49,14 +49,14 @@ pub enum PartitionChange {
         was: Vec<NodeName>,
         partition_epoch: i32,
     },
-    /// A reassignment gave the partition other replicas.
+    /// A reassignment changed the partition's replica set.
     ReplicasChanged {
         replicas: Vec<NodeName>,
     },
 }
 
 impl PartitionChange {
-    /// Returns the partition epoch that the decision begins, if it names that.
+    /// Returns the new partition epoch, if the change carries it.
     pub fn partition_epoch(&self) -> Option<i32> {
         match self {
             PartitionChange::Created { partition_epoch, .. }
@@ -68,7 +68,7 @@ impl PartitionChange {
     }
 }
 
-/// A decision on the cluster's topics and brokers.
+/// A change that the controller made to the cluster's topics or brokers.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 #[allow(missing_docs)]

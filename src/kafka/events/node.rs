@@ -1,4 +1,4 @@
-//! Names the machines of events.
+//! Machine names in events.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Says how a call ended.
+//! The outcome of a client call.
 
 use std::{
     fmt,
@@ -8,15 +8,15 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-/// The name of the error that a consumer reports when its position is not in the log.
+/// The exception that a consumer reports when its position is outside the log.
 pub const OUT_OF_RANGE: &str = "OffsetOutOfRangeException";
 
-/// An error of a client.
+/// An error that a client reported.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Failure {
     /// The name of the Java client's exception.
     pub name: Arc<str>,
-    /// The name of the earlier exception that led to this one, as Java's `getCause()` returns it.
+    /// The name of the exception that caused this one, as Java's `getCause()` returns it.
     pub root: Option<Arc<str>>,
 }
 
@@ -32,23 +32,23 @@ impl fmt::Display for Failure {
     }
 }
 
-/// Hashes the name alone, as it is shown.
+/// Hashes only the name, so that `root` does not affect digests.
 impl Hash for Failure {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.name.hash(state);
     }
 }
 
-/// How a call ended.
+/// The outcome of a call, like Jepsen's `:ok`, `:fail` and `:info`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[allow(missing_docs)]
 pub enum Outcome {
     Ok,
-    /// Definitely not done.
+    /// The call definitely had no effect.
     Failed {
         error: Failure,
     },
-    /// May have been done or not.
+    /// The call may or may not have taken effect.
     Unknown {
         error: Failure,
     },

@@ -1,4 +1,4 @@
-//! Names the reasons of events where a checker needs them.
+//! Typed reasons for the events whose cause the checker needs.
 
 use std::{
     fmt,
@@ -8,11 +8,11 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-/// The reason why a consumer reads on from an offset.
+/// Where a consumer's new position came from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PositionReason {
-    /// It is the group's committed offset.
+    /// The group's committed offset.
     Committed,
     /// There was no usable offset: `auto.offset.reset = earliest`.
     ResetToEarliest,
@@ -20,9 +20,9 @@ pub enum PositionReason {
     ResetToLatest,
     /// The application called `seek()`.
     Seek,
-    /// The log was truncated below the position: this is the first offset that may have another record now.
+    /// The log was truncated below the old position. This is the first offset at which the records may differ.
     LogTruncated,
-    /// The records from here on were fetched and not handled, so kafkajs fetches them again.
+    /// The first record that was fetched but not processed, which kafkajs fetches again.
     Unhandled,
 }
 
@@ -33,14 +33,14 @@ impl PositionReason {
     }
 }
 
-/// Writes the name: `reset-to-earliest`.
+/// Formats the serialised name, such as `reset-to-earliest`.
 impl fmt::Display for PositionReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.serialize(f)
     }
 }
 
-/// The reason why a consumer left its group by itself.
+/// Why a consumer left its group.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[allow(missing_docs)]
@@ -49,9 +49,9 @@ pub enum LeaveReason {
     Unsubscribed,
     /// The application did not poll within `max.poll.interval.ms`.
     PollTimeout,
-    /// The coordinator no longer knows the member; the name is the Java client's exception.
+    /// The coordinator no longer recognises the member. Carries the name of the Java client's exception.
     Fenced(Arc<str>),
-    /// The coordinator did not answer within `session.timeout.ms`.
+    /// The coordinator did not respond within `session.timeout.ms`.
     SessionTimeout,
 }
 
@@ -67,20 +67,20 @@ impl fmt::Display for LeaveReason {
     }
 }
 
-/// The reason why a coordinator removed a member from its group.
+/// Why a coordinator removed a member from its group.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[allow(missing_docs)]
 pub enum RemovalReason {
-    /// The member asked for it, with its own reason if it gave one.
+    /// The member left, with the reason that it gave, if any.
     Left(Option<Arc<str>>),
     SessionTimeout,
-    /// The member did not rejoin in time.
+    /// The member did not rejoin within the rebalance timeout.
     RebalanceTimeout,
-    /// The member did not ask for its assignment in time.
+    /// The member did not send SyncGroup within the rebalance timeout.
     SyncTimeout,
     GroupFull,
-    /// The log of Apache Kafka has the removal, and no reason.
+    /// Apache Kafka's log shows the removal but not the reason.
     Unknown,
 }
 
@@ -98,11 +98,11 @@ impl fmt::Display for RemovalReason {
     }
 }
 
-/// The reason why a coordinator ended a transaction.
+/// Why a coordinator ended a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DecisionReason {
-    /// The producer asked for it.
+    /// The producer committed or aborted it.
     Asked,
     /// The transaction took longer than `transaction.timeout.ms`.
     Timeout,
@@ -120,7 +120,7 @@ impl fmt::Display for DecisionReason {
     }
 }
 
-/// Hashes reasons by their text, so that a new reason changes no digest.
+/// Hashes reasons by their `Display` text, so that adding a variant changes no digest. Changing a text does.
 macro_rules! hash_by_words {
     ($($reason:ty),*) => {$(
         impl Hash for $reason {

@@ -1,6 +1,6 @@
 //! Changes of a broker's replica of one partition.
 //!
-//! `__cluster_metadata-0` is such a partition, and its leader is the active controller.
+//! `__cluster_metadata-0` is reported like any other partition; its leader is the active controller.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use super::NodeName;
 #[serde(tag = "event", rename_all = "kebab-case")]
 #[allow(missing_docs)]
 pub enum ReplicaChange {
-    /// The broker became leader; the epoch begins at `start` in its log.
+    /// The broker became the leader. The new epoch starts at offset `start`.
     Leads {
         topic_id: Arc<str>,
         epoch: i32,
@@ -28,21 +28,21 @@ pub enum ReplicaChange {
     HighWatermark {
         offset: Offset,
     },
-    /// The leader reported that this log diverges from its own, in which `epoch` ends at `end`.
+    /// The leader reported that this log has diverged: in the leader's log, `epoch` ends at `end`.
     Diverged {
         leader: NodeName,
         epoch: i32,
         end: Offset,
     },
-    /// A leader asked the controller for another ISR.
+    /// The leader sent an ISR change to the controller.
     IsrChangeAsked {
         joining: Vec<NodeName>,
         leaving: Vec<NodeName>,
-        /// The epoch of the partition that the leader knows.
+        /// The partition epoch on which the change is based.
         partition_epoch: i32,
     },
     IsrChangeRefused,
-    /// A leader received the ISR that the controller decided.
+    /// The controller confirmed an ISR change to the leader.
     IsrConfirmed {
         isr: Vec<NodeName>,
         partition_epoch: i32,

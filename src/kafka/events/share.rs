@@ -1,18 +1,18 @@
-//! The records of a share group (KIP-932), and the ways in which their deliveries end.
+//! Record deliveries in share groups (KIP-932).
 
 use std::{fmt, ops::RangeInclusive};
 
 use retrial_types::{Offset, TopicPartition};
 use serde::Serialize;
 
-/// Neighbouring offsets of a partition that were delivered equally often.
+/// A range of consecutive offsets, `first` to `last` inclusive, with the same delivery count.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[allow(missing_docs)]
 pub struct SharedRecords {
     pub partition: TopicPartition,
     pub first: Offset,
     pub last: Offset,
-    /// 1 for their first delivery.
+    /// The delivery count; 1 for the first delivery.
     pub delivery: i16,
 }
 
@@ -23,7 +23,7 @@ impl SharedRecords {
     }
 }
 
-/// Writes `jobs-0@2..4`.
+/// Formats as `jobs-0@2..4`.
 impl fmt::Display for SharedRecords {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}@{}", self.partition, self.first)?;
@@ -31,26 +31,26 @@ impl fmt::Display for SharedRecords {
     }
 }
 
-/// The end of one delivery.
+/// How a delivery ended.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Settlement {
-    /// The member has done the records.
+    /// The member processed the records successfully.
     Accepted,
-    /// The member gave the records back, for another attempt.
+    /// The member released the records for redelivery.
     Released,
-    /// The member said that the records can never be done.
+    /// The member rejected the records as unprocessable.
     Rejected,
-    /// The member found no records for programs at these offsets.
+    /// The member found no application records at these offsets.
     Gap,
     /// `share.record.lock.duration.ms` passed.
     LockExpired,
-    /// The member closed its share session, or its connection ended.
+    /// The member closed its share session, or its connection was closed.
     SessionEnded,
 }
 
 impl Settlement {
-    /// True if the records are available again, unless they have reached the limit of deliveries.
+    /// True if the records become available again, unless they have reached the delivery count limit.
     pub fn gives_back(self) -> bool {
         matches!(self, Settlement::Released | Settlement::LockExpired | Settlement::SessionEnded)
     }

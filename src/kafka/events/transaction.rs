@@ -1,4 +1,4 @@
-//! Changes of a transaction, as its coordinator decides them.
+//! Events of a transaction coordinator.
 
 use retrial_types::{ProducerIdAndEpoch, TopicPartition, TransactionResult};
 use serde::Serialize;
@@ -10,12 +10,12 @@ use super::{DecisionReason, Failure};
 #[serde(tag = "event", rename_all = "kebab-case")]
 #[allow(missing_docs)]
 pub enum TransactionChange {
-    /// The outcome is durable.
+    /// The decision to commit or abort is durable (PrepareCommit or PrepareAbort).
     Decided {
         result: TransactionResult,
         reason: DecisionReason,
     },
-    /// A producer got its id and epoch. Producers with an earlier epoch are fenced.
+    /// The transactional id has a new producer id or epoch. Producers with an earlier epoch are fenced.
     ProducerSet {
         producer: ProducerIdAndEpoch,
     },
@@ -25,23 +25,22 @@ pub enum TransactionChange {
     PartitionsAdded {
         partitions: Vec<TopicPartition>,
     },
-    /// All partitions have their markers.
+    /// The markers have been written to all partitions.
     Completed {
         result: TransactionResult,
     },
-    /// A request was refused, because its producer has an old epoch.
+    /// A request was rejected because its producer epoch is stale.
     Fenced {
         producer: ProducerIdAndEpoch,
     },
     /// The transactional id was not used for `transactional.id.expiration.ms`, and was removed.
     Expired,
-    /// The partition has no marker yet because of this error, and its leader gets the marker again. Reported when the error
-    /// changes.
+    /// Writing the marker to this partition failed and will be retried. Reported whenever the error changes.
     MarkerRefused {
         partition: TopicPartition,
         error: Failure,
     },
-    /// The partition has its marker after all.
+    /// The marker was written to this partition after an earlier failure.
     MarkerWritten {
         partition: TopicPartition,
     },

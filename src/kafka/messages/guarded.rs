@@ -1,24 +1,25 @@
-//! A buffer that refuses lengths far larger than its message.
+//! Bounds the memory that decoding an untrusted message can allocate.
 //!
-//! The generated decoders allocate all announced elements of an array before they read the first. Thirty hostile bytes
-//! could request a terabyte, and a failed allocation ends the process. The buffer does not know which numbers are
-//! lengths, so it treats the two kinds of arrays differently:
+//! The generated decoders allocate an array's declared length before reading its first element. Thirty malicious bytes
+//! could request a terabyte, and a failed allocation aborts the process. The guarding buffer cannot know which numbers
+//! are lengths, so it handles the two array encodings differently:
 //!
-//! - Compact lengths are varints. Only lengths and tags are varints, and none is ever far larger than the rest of the
-//!   message. So a larger one is an error at once. (A boolean is read as such a byte too, but no array follows one
-//!   directly.)
-//! - Old lengths look like any `i32`. A large one is read as a smaller number that still exceeds the buffer, so an
-//!   array fails for lack of bytes. If decoding succeeds, the number was no length, and the message is decoded again
-//!   with its exact numbers. Flexible versions (KIP-482) have no old lengths, so they are decoded once.
+//! - Compact lengths are varints. Only lengths and tags are varints, and neither is ever much larger than the rest of
+//!   the message, so a larger value fails at once. (Booleans are read through the same method, but no array directly
+//!   follows one.)
+//! - Classic lengths look like any other `i32`. A large value is clamped to one that still exceeds the buffer, so an
+//!   array runs out of bytes and fails. If decoding succeeds anyway the value was not a length, and the message is
+//!   decoded again without clamping. Flexible versions (KIP-482) have no classic lengths and need only one pass.
 
 use bytes::{Buf, Bytes, TryGetError};
 use kafka_protocol::protocol::{Decodable, buf::ByteBuf};
 
-/// How far an announced number of elements may exceed the remaining bytes. Memory for so many costs little, and few
-/// numbers in honest messages are larger, so few messages are decoded twice.
+/// How far a declared length may exceed the remaining bytes. Allocating this many elements is cheap, and few numbers in
+/// valid messages are larger, so few messages need a second pass.
 const SLACK: usize = 1 << 16;
 
-/// Decodes a message. The message's size limits the memory; the lengths it announces do not.
+/// Decodes a message from the front of `body`, with memory bounded by its actual size rather than its declared lengths.
+/// `is_flexible` is true for versions with compact lengths (KIP-482). The error is the decoder's message.
 pub fn decode<M: Decodable>(
     body: &mut Bytes,
     version: i16,
@@ -38,23 +39,23 @@ pub fn decode<M: Decodable>(
 
 struct Guarded {
     bytes: Bytes,
-    /// The varint that is being read, and how many of its bits were read.
+    /// The varint being read: its value so far, and the number of bits read.
     varint: Option<(u64, u32)>,
-    /// True if a number was replaced by a smaller one.
+    /// True if a number was clamped.
     clamped: bool,
-    /// True if no `i32` is the length of an array, or the first pass has shown that all can be read as they are. All
-    /// passes share the type, so that each decoder is compiled once.
+    /// True if clamping is off: the version is flexible, or the first pass succeeded. This is a field and not a type
+    /// parameter, so that each decoder is compiled only once.
     exact: bool,
 }
 
-// Inline, because this crate is not optimised, and the codecs of frequent messages use the buffer too.
+// `#[inline]` because this crate is built without optimisation, and the codecs of frequent messages use this type too.
 impl Guarded {
     #[inline]
     fn most(&self) -> usize {
         self.bytes.len() + SLACK
     }
 
-    /// Adds a byte to the varint; an error if the number cannot be a length.
+    /// Adds a byte to the current varint. Fails if the completed value is too large for a length.
     #[inline]
     fn note(&mut self, byte: u8) -> Result<(), TryGetError> {
         let (value, bits) = self.varint.take().unwrap_or_default();
@@ -164,7 +165,7 @@ mod tests {
         }
     }
 
-    /// Generates hostile bytes: mostly small numbers, some of them huge.
+    /// Generates malicious input: mostly small numbers, with some huge ones.
     fn hostile() -> impl Strategy<Value = Vec<u8>> {
         let piece = prop_oneof![
             4 => prop::collection::vec(0..4u8, 1..6),

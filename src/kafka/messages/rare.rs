@@ -7,19 +7,19 @@ use crate::decode;
 
 /// A message that trials seldom send.
 pub trait Rare: Sized {
-    /// Removes the message from the front of `body`. Flexible versions have compact lengths (KIP-482).
+    /// Decodes the message from the front of `body`. Flexible versions have compact lengths (KIP-482).
     fn decode(body: &mut Bytes, version: i16, is_flexible: bool) -> Result<Self, String>;
-    /// Adds the message to a frame, in that version.
+    /// Appends the message to `frame` in the given version.
     fn encode(&self, frame: &mut BytesMut, version: i16) -> Result<(), String>;
 }
 
-/// Writes a message to the end of the frame.
+/// Appends a message to `frame`. Fails if the version is unsupported or cannot represent a field that is set.
 pub fn encode(message: &impl Encodable, frame: &mut BytesMut, version: i16) -> Result<(), String> {
     message.encode(frame, version).map_err(|error| error.to_string())
 }
 
-/// Passes the list of rare messages to a macro: requests with their responses. A message that has later versions than the
-/// library knows has their layouts after its name, for `retrial-protocol`.
+/// Invokes a macro with the list of rare requests and their responses. A message with versions newer than
+/// `kafka-protocol` knows is followed by their layouts in brackets, for `retrial-protocol`.
 #[macro_export]
 macro_rules! rare_messages {
     ($macro:ident) => {

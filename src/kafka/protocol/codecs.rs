@@ -1,7 +1,7 @@
-//! The codecs of the messages that nodes and clients exchange, compiled once.
+//! Non-generic codecs for the messages that nodes and clients exchange.
 //!
-//! `kafka-protocol` has them as generic code, which every crate that uses a message would compile again: a third of the
-//! broker's build. So the others go through [`Codec`], whose functions are not generic.
+//! The codecs of `kafka-protocol` are generic, so every crate that uses a message would compile them again; that was a
+//! third of the broker's build time. Other crates therefore go through [`Codec`], which is compiled once.
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::{
@@ -13,23 +13,23 @@ use retrial_messages::{self as frequent, Rare};
 
 use crate::later_versions::{self as later, LaterVersions};
 
-/// A message that can be read and written.
+/// A message that can be encoded and decoded.
 pub trait Codec: Message {
-    /// Returns the newest version. `Message::VERSIONS` ends where the library does.
+    /// Returns the latest supported version, which can exceed `Message::VERSIONS` of `kafka-protocol`.
     fn newest_version() -> i16;
-    /// Removes the message from the front of `body`.
+    /// Decodes the message from the front of `body`. Fails if it is malformed or the version is unsupported.
     fn read(body: &mut Bytes, version: i16) -> Result<Self, String>;
-    /// Adds the message to a frame, in that version.
+    /// Appends the message to `frame` in the given version.
     fn write(&self, frame: &mut BytesMut, version: i16) -> Result<(), String>;
 }
 
-/// A request whose codec, and that of its response, is one of those below.
+/// A request that has a [`Codec`], as does its response.
 pub trait Request: protocol::Request<Response: Codec> + Codec {}
 
 impl<R: protocol::Request<Response: Codec> + Codec> Request for R {}
 
-/// Implements [`Codec`]. `$is_flexible` tells the versions with compact lengths (KIP-482); the layouts are those of later
-/// versions.
+/// Implements [`Codec`]. `$is_flexible` selects the versions with compact lengths (KIP-482). The layouts describe the
+/// versions that `kafka-protocol` lacks.
 macro_rules! codec {
     ($how:ident $message:ident, $is_flexible:expr, [$($layout:ident)*]) => {
         const _: () = {

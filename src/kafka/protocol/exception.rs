@@ -1,8 +1,8 @@
-//! The names of errors in Kafka's Java client, which programs, logs and forums speak of.
+//! Maps error codes to the exception names of Kafka's Java client, which is how most users know them.
 
 use kafka_protocol::ResponseError;
 
-/// Returns the Java exception of an error code (`Errors`).
+/// Returns the Java exception for an error code (`Errors`), or `KafkaException` for a code that is not listed here.
 pub fn exception_of(code: ResponseError) -> &'static str {
     use ResponseError as E;
     match code {

@@ -1,7 +1,7 @@
-//! Fetch responses whose records are stored elsewhere.
+//! Encodes Fetch responses without their records, for zero-copy sending.
 //!
-//! The generated encoder needs all records in memory and copies them into the frame. Here topics and partitions are written
-//! field by field, and the records are inserted into the frame when it is sent.
+//! The generated encoder needs all records in memory and copies them into the frame. This one writes topics and
+//! partitions field by field and leaves gaps, into which the records are spliced while the frame is sent.
 
 use bytes::{BufMut, BytesMut};
 use kafka_protocol::{
@@ -29,17 +29,17 @@ const DIVERGING_EPOCH: (u8, u8) = (0, 13);
 /// The tag and the size of `CurrentLeader`: a broker, an epoch and no tagged fields.
 const CURRENT_LEADER: (u8, u8) = (1, 9);
 
-/// The answer for one topic.
+/// The result for one topic.
 #[derive(Clone, Debug)]
 #[allow(missing_docs)]
 pub struct FetchedTopic {
-    /// Versions that name topics by id leave it out, and others the id.
+    /// Encoded before version 13; later versions use `id` instead.
     pub name: StrBytes,
     pub id: Uuid,
     pub partitions: Vec<FetchedPartition>,
 }
 
-/// The answer for one partition, as in Kafka's `PartitionData`.
+/// The result for one partition, like Kafka's `PartitionData`.
 #[derive(Clone, Debug)]
 #[allow(missing_docs)]
 pub struct FetchedPartition {
@@ -48,11 +48,11 @@ pub struct FetchedPartition {
     pub high_watermark: i64,
     pub last_stable_offset: i64,
     pub log_start_offset: i64,
-    /// Producers and first offsets.
+    /// The aborted transactions, as producer id and first offset.
     pub aborted: Option<Vec<(i64, i64)>>,
-    /// The epoch in which the logs part, and its end.
+    /// The diverging epoch and its end offset.
     pub diverging: Option<(i32, i64)>,
-    /// The present leader and its epoch.
+    /// The current leader and its epoch (KIP-951).
     pub leader: Option<(i32, i32)>,
     /// -1 for none.
     pub preferred_read_replica: i32,
@@ -63,13 +63,13 @@ pub struct FetchedPartition {
 /// A frame without its records.
 #[derive(Debug)]
 pub struct FrameAround {
-    /// Its length includes the records.
+    /// The encoded frame. Its length prefix includes the records.
     pub frame: BytesMut,
-    /// Positions in the frame, ascending, for the records of each partition that has some.
+    /// The byte positions in `frame` at which to insert records: one per partition that has any, in ascending order.
     pub places: Vec<usize>,
 }
 
-/// Encodes a response. `head` has everything but topics.
+/// Encodes a response, leaving gaps for the records. `head` supplies the top-level fields and must have no topics.
 pub fn encode_fetch_response(
     correlation_id: i32,
     version: i16,
@@ -81,7 +81,7 @@ pub fn encode_fetch_response(
     let begin = writer.frame.len();
     let encoded = head.encode(&mut writer.frame, version);
     encoded.map_err(|error| unreadable("response", error))?;
-    // The response ends with fields of fixed size, the number of topics (0) and tagged fields.
+    // The encoded `head` consists of fixed-size fields, a topic count of 0 and tagged fields. Replace the count.
     let fixed = if version >= SESSIONS_SINCE { 10 } else { 4 };
     let tail = writer.frame[begin + fixed..].to_vec();
     writer.frame.truncate(begin + fixed);

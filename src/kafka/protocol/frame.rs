@@ -1,21 +1,21 @@
-//! Length-prefixed frames over a byte stream.
+//! Reads length-prefixed frames from a byte stream.
 //!
-//! A frame's announced length may be false, so memory grows with the bytes that arrive. The next frame reuses the
-//! buffer; an idle connection frees a large one.
+//! The declared length is untrusted, so the buffer grows only as bytes arrive. It is reused for the next frame, except
+//! that an idle connection frees a large one.
 
 use std::io;
 
 use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-/// Minimum buffer space for one read. Most frames fit, and one read may bring several.
+/// The minimum buffer space for one read. Most frames fit, and one read can return several.
 const READ_BYTES: usize = 8 * 1024;
 /// Largest buffer space allocated at once for a large frame.
 const GROWTH_BYTES: usize = 1024 * 1024;
-/// Buffer space per received byte, so that a large frame is copied to a larger buffer only about twice.
+/// The buffer's growth factor, chosen so that a large frame is copied only about twice.
 const ROOM_PER_BYTE: usize = 16;
 
-/// The reason why a connection gives no next frame.
+/// Why the next frame cannot be read.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum FrameError {
@@ -30,7 +30,7 @@ pub enum FrameError {
 /// The buffer that an idle connection may keep: two reads.
 const KEPT_BYTES: usize = 2 * READ_BYTES;
 
-/// Reads frames from a stream and keeps bytes of the next frame.
+/// Splits a stream into frames, buffering any bytes of the following frame.
 #[derive(Debug)]
 pub struct FrameReader {
     buffer: BytesMut,
@@ -40,21 +40,20 @@ pub struct FrameReader {
 }
 
 impl FrameReader {
-    /// The largest response that a client or a node accepts; a peer that sends a larger one speaks another protocol.
+    /// The largest response, in bytes, that a client or a node accepts. A larger length indicates another protocol.
     pub const LARGEST_RESPONSE: usize = 512 << 20;
 
-    /// `max` limits a frame's bytes, without its length (`socket.request.max.bytes`).
+    /// `max` is the frame size limit in bytes, excluding the length prefix (`socket.request.max.bytes`).
     pub fn new(max: usize) -> Self {
         FrameReader { buffer: BytesMut::new(), room: 0, max }
     }
 
-    /// Sets another limit for the next frames.
+    /// Changes the size limit, in bytes, for subsequent frames.
     pub fn limit(&mut self, max: usize) {
         self.max = max;
     }
 
-    /// Returns the next frame without its length; `None` at the stream's orderly end. The future may be dropped without
-    /// losing bytes.
+    /// Returns the next frame without its length prefix; `None` if the stream ends between frames. Cancel-safe.
     pub async fn next(
         &mut self,
         stream: &mut (impl AsyncRead + Unpin),
@@ -69,14 +68,15 @@ impl FrameReader {
         }
     }
 
-    /// Reads once, for more of the next frame; false at the stream's end. The future may be dropped.
+    /// Performs one read into the buffer. Returns false if the stream ends between frames. Cancel-safe.
     pub async fn fill(
         &mut self,
         stream: &mut (impl AsyncRead + Unpin),
     ) -> Result<bool, FrameError> {
         if self.buffer.is_empty() {
             if !self.buffer.try_reclaim(READ_BYTES) {
-                // A part of the last frame is still in use. A new buffer lets that part free the old memory.
+                // Part of the previous frame is still referenced. Start a new buffer, so that the old one is freed with
+                // it.
                 self.buffer = BytesMut::new();
                 self.room = 0;
             } else if self.room > KEPT_BYTES {
@@ -95,7 +95,7 @@ impl FrameReader {
         self.goes_on(read)
     }
 
-    /// Returns whether the stream goes on after a read of so many bytes.
+    /// Returns whether the stream is still open, given the size of the last read.
     fn goes_on(&self, read: usize) -> Result<bool, FrameError> {
         match (read, self.buffer.is_empty()) {
             (0, true) => Ok(false),
@@ -104,19 +104,19 @@ impl FrameReader {
         }
     }
 
-    /// Returns the size of the next frame, without its length, once the length was read.
+    /// Returns the size of the next frame, excluding the prefix, once the prefix has arrived.
     fn size(&self) -> Result<Option<usize>, FrameError> {
         let Some(size) = self.announced() else { return Ok(None) };
         let legal = usize::try_from(size).ok().filter(|length| *length <= self.max);
         legal.map(Some).ok_or(FrameError::BadLength { size, max: self.max })
     }
 
-    /// Returns how many bytes of the next frames have arrived.
+    /// Returns the number of buffered bytes that have not been taken as frames yet.
     pub fn buffered(&self) -> usize {
         self.buffer.len()
     }
 
-    /// Removes a whole frame from the buffer, if there is one.
+    /// Takes the next frame from the buffer, if it is complete. Fails if its length is negative or over the limit.
     pub fn take(&mut self) -> Result<Option<Bytes>, FrameError> {
         let Some(length) = self.size()? else { return Ok(None) };
         if self.buffer.len() < 4 + length {

@@ -1,8 +1,8 @@
-//! Versions of messages that came after those of `kafka-protocol`.
+//! Support for message versions newer than those in `kafka-protocol`.
 //!
-//! Such a version differs in a few fields from the last one that the library knows. So the bytes of one version are
-//! translated to those of the other, along a layout of the message. A field that the library does not know becomes a
-//! tagged field of its structure, which the library keeps as it is.
+//! Each differs in only a few fields from the latest version that the library knows, so the encoded bytes are
+//! translated between the two, guided by a layout of the message. A new field becomes a tagged field of its structure,
+//! which the library preserves.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +11,12 @@ use uuid::Uuid;
 
 use super::unsigned_varint;
 
-/// The tagged fields of a structure, as the library's types have them.
+/// A structure's unknown tagged fields, in the library's representation.
 pub type TaggedFields = BTreeMap<i32, Bytes>;
 
-/// The tag for the level of `transaction.version` in a marker. Brokers also send it in version 1, to each other alone.
+/// The tag for the `transaction.version` level of a marker. Between themselves, brokers also send it in version 1.
 pub const TRANSACTION_VERSION: i32 = 0;
-/// Tags that no message of Kafka has.
+/// Private tags, which no Kafka message uses.
 const TOPIC_ID: i32 = 10_000;
 const CLUSTER_ID: i32 = 10_001;
 const NODE_ID: i32 = 10_002;
@@ -27,14 +27,14 @@ const IS_CORDONED: i32 = 10_004;
 pub const ACQUIRE_MODE: Number = Number { tag: 10_010, size: 1 };
 /// `IsRenewAck` of ShareFetch and ShareAcknowledge.
 pub const IS_RENEWAL: Number = Number { tag: 10_011, size: 1 };
-/// `AcquisitionLockTimeoutMs` of the answer to ShareAcknowledge.
+/// `AcquisitionLockTimeoutMs` of the ShareAcknowledge response.
 pub const LOCK_TIMEOUT: Number = Number { tag: 10_012, size: 4 };
 /// `DeliveryCompleteCount` of a share partition's state.
 pub const COMPLETE_COUNT: Number = Number { tag: 10_013, size: 4 };
-/// `Lag` of the answer to DescribeShareGroupOffsets.
+/// `Lag` of the DescribeShareGroupOffsets response.
 pub const LAG: Number = Number { tag: 10_014, size: 8 };
 
-/// A number that only a later version has.
+/// An integer field that only a later version has, carried as a tagged field.
 #[derive(Clone, Copy)]
 pub struct Number {
     tag: i32,
@@ -42,30 +42,30 @@ pub struct Number {
 }
 
 impl Number {
-    /// Returns the number; `None` in a version without it.
+    /// Returns the field's value; `None` in a version without it.
     pub fn get(self, fields: &TaggedFields) -> Option<i64> {
         fields.get(&self.tag)?.clone().try_get_int(self.size).ok()
     }
 
-    /// Returns the tagged fields of a structure with this number.
+    /// Returns tagged fields in which this field has the given value.
     pub fn of(self, value: i64) -> TaggedFields {
         [(self.tag, Bytes::copy_from_slice(&value.to_be_bytes()[8 - self.size..]))].into()
     }
 }
 
-/// The fields of a structure, in their order. All later versions are flexible, so tagged fields follow. An empty layout
-/// means that both versions have the same bytes.
+/// The fields of a structure, in wire order. All later versions are flexible, so tagged fields follow implicitly. An
+/// empty layout means that both versions encode identically.
 pub(super) type Layout = &'static [Field];
 
 #[derive(Clone, Copy)]
 pub(super) enum Field {
-    /// Fields of fixed size, which have so many bytes together.
+    /// Fixed-size fields with this total size in bytes.
     Fixed(usize),
-    /// A text or an array, whose elements have so many bytes each.
+    /// A string or an array whose elements have this size in bytes.
     Elements(usize),
     Structures(Layout),
     Structure(Layout),
-    /// A text that the later version does not have.
+    /// A string that the later version drops.
     Removed,
     Added(Added),
 }
@@ -178,7 +178,7 @@ pub(super) const SHARE_OFFSETS_RESPONSE: Layout = &[
     ]),
 ];
 
-/// Returns the id of a topic that a later version names by its id alone; nil if it has none.
+/// Returns the topic id that a later version sends instead of the name; nil if absent.
 pub fn topic_id(fields: &TaggedFields) -> Uuid {
     fields.get(&TOPIC_ID).and_then(|id| Uuid::from_slice(id).ok()).unwrap_or_default()
 }
@@ -189,7 +189,7 @@ pub fn with_topic_id(id: Uuid) -> TaggedFields {
     id.into_iter().collect()
 }
 
-/// Returns the cluster and the node that the sender of ApiVersions believes to ask: `None` and -1 if it does not say.
+/// Returns the cluster id and node id that an ApiVersions request expects (KIP-1242); `None` and -1 where unspecified.
 pub fn intended_node(fields: &TaggedFields) -> Option<(Option<Bytes>, i32)> {
     let mut cluster = fields.get(&CLUSTER_ID)?.clone();
     let is_null = unsigned_varint::take(&mut cluster)? == 0;
@@ -214,7 +214,7 @@ impl LaterVersions {
         index.ok().and_then(|index| self.layouts.get(index)).copied()
     }
 
-    /// Returns the version that the library reads and writes in the place of this one.
+    /// Returns the library version to which `version` is translated.
     pub(super) fn known(self, version: i16) -> i16 {
         self.layout(version).map_or(version, |_| self.last_known)
     }
@@ -229,7 +229,7 @@ impl LaterVersions {
         Ok(())
     }
 
-    /// Translates a message that was written in the known version, and begins there in the frame, to this version.
+    /// Translates the message at `frame[begin..]` from the known version to this version.
     pub(super) fn after_writing(self, frame: &mut BytesMut, begin: usize, version: i16) {
         let Some(layout @ [_, ..]) = self.layout(version) else { return };
         let mut known = frame.split_off(begin).freeze();
@@ -237,7 +237,7 @@ impl LaterVersions {
     }
 }
 
-/// Moves one structure from the later version to the known one; `None` if the bytes end too early.
+/// Translates one structure from the later version to the known one; `None` if the input is truncated.
 fn to_known(layout: Layout, from: &mut Bytes, to: &mut BytesMut) -> Option<()> {
     let mut moved = Vec::new();
     for field in layout {
@@ -255,7 +255,7 @@ fn to_known(layout: Layout, from: &mut Bytes, to: &mut BytesMut) -> Option<()> {
     Some(())
 }
 
-/// Moves one structure from the known version to the later one.
+/// Translates one structure from the known version to the later one.
 fn to_later(layout: Layout, from: &mut Bytes, to: &mut BytesMut) -> Option<()> {
     let mut missing = Vec::new();
     for field in layout {
@@ -269,7 +269,7 @@ fn to_later(layout: Layout, from: &mut Bytes, to: &mut BytesMut) -> Option<()> {
     }
     let mut tagged = take_tagged(from)?;
     for (place, added) in missing.into_iter().rev() {
-        // The frame keeps its room this way. `split_off` would leave none, and each structure would copy the frame.
+        // This keeps the frame's spare capacity. With `split_off`, every structure would reallocate the whole frame.
         let after = to[place..].to_vec();
         to.truncate(place);
         to.put(tagged.remove(&added.tag).unwrap_or(Bytes::from_static(added.default)));
@@ -285,11 +285,11 @@ type Translate = fn(Layout, &mut Bytes, &mut BytesMut) -> Option<()>;
 fn each(layout: Layout, from: &mut Bytes, to: &mut BytesMut, translate: Translate) -> Option<()> {
     let count = unsigned_varint::take(from)?;
     unsigned_varint::put(to, count);
-    // Each structure has at least one byte, so a false number soon ends.
+    // Every structure consumes at least one byte, so a bogus count fails quickly.
     (1..count).try_for_each(|_| translate(layout, from, to))
 }
 
-/// Removes a field without structures from the front.
+/// Takes a field without nested structures from the front of `from`.
 fn take(field: &Field, from: &mut Bytes) -> Option<Bytes> {
     let size = match field {
         Fixed(size) => *size,
@@ -403,7 +403,7 @@ mod tests {
         assert_eq!(intended(&[3, b'i', b'd', 0, 0, 0, 1]), Some((id, 1)));
     }
 
-    /// With a copy of the frame for each structure this takes minutes.
+    /// If the frame were copied for each structure, this would take minutes.
     #[test]
     fn a_large_message_is_copied_once() {
         let group =
@@ -413,7 +413,7 @@ mod tests {
         assert_eq!(bytes.len(), written(&response, 2).len() + 200_000);
     }
 
-    /// Reads damaged bytes in the newest version. A message that can be read can also be written and read again.
+    /// Decodes arbitrary bytes in the latest version. Whatever decodes must survive a round trip.
     fn attempt<M: Codec + PartialEq + std::fmt::Debug>(bytes: &[u8]) {
         let version = M::newest_version();
         if let Ok(message) = read::<M>(bytes, version) {

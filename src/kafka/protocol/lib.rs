@@ -1,6 +1,19 @@
-//! Kafka's wire protocol: frames, messages, record batches.
+//! Kafka's wire protocol: frames, messages and record batches.
 //!
-//! The messages are from the `kafka-protocol` crate, which is generated from Kafka's own schemas.
+//! The message types come from the `kafka-protocol` crate, which is generated from Kafka's own schemas.
+//!
+//! # Modules
+//!
+//! | module | contents |
+//! |---|---|
+//! | [`frame`] | length-prefixed frames on a byte stream |
+//! | [`message`] | request and response headers; encoding and decoding whole messages |
+//! | [`codecs`] | non-generic codecs for all messages |
+//! | [`later_versions`] | message versions newer than `kafka-protocol` knows |
+//! | [`fetch_response`] | Fetch responses with gaps for zero-copy records |
+//! | [`batch`] | record batches: building, parsing, compression and compaction |
+//! | [`exception`] | the Java client's exception name for each error code |
+//! | [`unsigned_varint`] | the integers of compact lengths and tags (KIP-482) |
 
 pub mod batch;
 pub mod codecs;

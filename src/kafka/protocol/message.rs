@@ -1,4 +1,4 @@
-//! Headers and bodies in and out of frames.
+//! Encodes and decodes requests and responses, with their headers.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::{
@@ -11,7 +11,7 @@ use super::{
     unsigned_varint,
 };
 
-/// A frame that cannot be decoded. Its connection is then closed, as in Kafka.
+/// Why a message cannot be encoded or decoded. The connection is then closed, as in Kafka.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum MessageError {
@@ -23,7 +23,7 @@ pub enum MessageError {
     Correlation { got: i32, expected: i32 },
 }
 
-/// Returns a text for a field of a message.
+/// Copies a string into the type of a message's string fields.
 pub fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }
@@ -39,8 +39,8 @@ pub struct RequestHead {
 }
 
 impl RequestHead {
-    /// Removes the header from a frame and leaves the body. For an unknown API it reads only the fields that all
-    /// headers share, because the start of the body is unknown.
+    /// Decodes the header from the front of a frame, leaving the body. For an unknown API key only the fields common to
+    /// all header versions are read, because the header version is unknown.
     pub fn take(frame: &mut Bytes) -> Result<Self, MessageError> {
         if frame.len() < 8 {
             return Err(MessageError::ShortHeader(frame.len()));
@@ -62,7 +62,7 @@ impl RequestHead {
         Ok(head)
     }
 
-    /// Returns the whole request with its length, for forwarding to another broker.
+    /// Re-encodes the whole request, with its length prefix, for forwarding to another broker.
     pub fn frame(&self, body: &[u8]) -> Result<BytesMut, MessageError> {
         let mut frame = BytesMut::with_capacity(64 + body.len());
         frame.put_i32(0);
@@ -138,9 +138,8 @@ pub fn decode_response_body<M: Codec>(mut body: Bytes, version: i16) -> Result<M
     M::read(&mut body, version).map_err(|error| unreadable("response", error))
 }
 
-/// Decodes a message inside a field of another message, where it follows a version of its own. A newer version is
-/// decoded as the newest known one, as Kafka does for `ConsumerProtocol`, because new versions only add fields at the
-/// end.
+/// Decodes an embedded message that is prefixed with its own version. A newer version is decoded as the latest known
+/// one, as Kafka does for `ConsumerProtocol`, because new versions only append fields.
 pub fn decode_versioned<M: Codec>(mut bytes: Bytes) -> Result<M, MessageError> {
     let version = bytes.try_get_i16().map_err(|error| unreadable("version", error))?;
     if version < M::VERSIONS.min {
@@ -150,7 +149,7 @@ pub fn decode_versioned<M: Codec>(mut bytes: Bytes) -> Result<M, MessageError> {
     M::read(&mut bytes, version).map_err(|error| unreadable("message", error))
 }
 
-/// Encodes a whole request with its length.
+/// Encodes a request frame: length prefix, header and body.
 pub fn encode_request<R: Request>(
     correlation_id: i32,
     client_id: &str,
@@ -165,7 +164,7 @@ pub fn encode_request<R: Request>(
     finish(frame, 0)
 }
 
-/// Encodes a whole response with its length.
+/// Encodes a response frame: length prefix, header and body.
 pub fn encode_response<M: Codec + HeaderVersion>(
     correlation_id: i32,
     version: i16,
@@ -187,7 +186,7 @@ pub(super) fn begin_response(correlation_id: i32, header_version: i16) -> BytesM
     frame
 }
 
-/// Returns another broker's response, with its length and the client's correlation id.
+/// Frames another broker's response for the client: adds the length prefix and replaces the correlation id.
 pub fn pass_on_response(answer: &[u8], correlation_id: i32) -> Result<BytesMut, MessageError> {
     let rest = answer.get(4..).ok_or_else(|| unreadable("response", "it is too short"))?;
     let mut frame = BytesMut::with_capacity(8 + rest.len());
@@ -197,7 +196,7 @@ pub fn pass_on_response(answer: &[u8], correlation_id: i32) -> Result<BytesMut, 
     finish(frame, 0)
 }
 
-/// Decodes the response to the request with this correlation id.
+/// Decodes a response, given without its length prefix. Fails if it is malformed or has another correlation id.
 pub fn decode_response<M: Codec + HeaderVersion>(
     mut frame: Bytes,
     correlation_id: i32,
@@ -213,7 +212,7 @@ pub fn decode_response<M: Codec + HeaderVersion>(
     decode_response_body(frame, version)
 }
 
-/// Writes the length to the start of the frame; `more` counts bytes outside of the frame.
+/// Fills in the length prefix. `more` is the number of bytes that will be spliced in later.
 pub(super) fn finish(mut frame: BytesMut, more: usize) -> Result<BytesMut, MessageError> {
     let length =
         i32::try_from(frame.len() - 4 + more).map_err(|error| unreadable("frame", error))?;

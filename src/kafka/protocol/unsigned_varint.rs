@@ -2,7 +2,7 @@
 
 use bytes::{Buf, BufMut};
 
-/// A byte has seven bits of the value, so this many bytes hold 32 bits.
+/// The maximum encoded length of 32 bits, at seven bits per byte.
 const MOST_BYTES: u32 = 5;
 
 /// Writes a number in groups of seven bits, the lowest first.
@@ -15,8 +15,8 @@ pub fn put(out: &mut impl BufMut, value: u32) {
     out.put_u8(rest as u8);
 }
 
-/// Removes a value from the front; `None` if it does not end there or within five bytes. Bits beyond 32 are lost, as in
-/// Kafka's `ByteUtils`.
+/// Decodes a value from the front of `bytes`; `None` if it is truncated or longer than five bytes. Bits beyond 32 are
+/// dropped, as in Kafka's `ByteUtils`.
 pub fn take(bytes: &mut impl Buf) -> Option<u32> {
     let mut value = 0_u32;
     for index in 0..MOST_BYTES {

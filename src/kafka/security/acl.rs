@@ -1,11 +1,11 @@
-//! One access control entry, with the resources that it is about (`AclBinding`).
+//! An ACL: an access control entry bound to a resource pattern (`AclBinding`).
 
 use crate::subnet::Subnet;
 
 /// The name of the only resource of type CLUSTER.
 pub const CLUSTER_NAME: &str = "kafka-cluster";
 
-/// Defines an enum with the codes of Kafka's requests and records.
+/// Defines an enum with the numeric codes that Kafka's requests and metadata records use.
 macro_rules! codes {
     ($(#[$doc:meta])* $name:ident { $($variant:ident = $code:literal,)+ }) => {
         $(#[$doc])*
@@ -16,7 +16,7 @@ macro_rules! codes {
         }
 
         impl $name {
-            /// Returns the number in requests and records.
+            /// Returns the code used in requests and metadata records.
             pub fn code(self) -> i8 {
                 self as i8
             }
@@ -78,7 +78,7 @@ codes! {
     }
 }
 
-/// The name in a pattern, and the host, that mean all.
+/// The resource name or host that matches everything.
 pub(crate) const WILDCARD: &str = "*";
 const EVERY_USER: &str = "User:*";
 
@@ -98,7 +98,7 @@ pub struct Acl {
 }
 
 impl Acl {
-    /// True if the pattern stands for a resource of that name. The type of the resource is not compared.
+    /// True if the resource pattern matches this name. The resource type is not compared.
     pub fn matches_name(&self, name: &str) -> bool {
         match self.pattern_type {
             PatternType::Literal => self.resource_name == name || self.resource_name == WILDCARD,
@@ -106,7 +106,7 @@ impl Acl {
         }
     }
 
-    /// True if the entry is about this user at this host.
+    /// True if the ACL's principal and host match.
     pub fn is_about(&self, principal: &str, host: &str) -> bool {
         (self.principal == principal || self.principal == EVERY_USER)
             && (self.host == host
@@ -114,8 +114,8 @@ impl Acl {
                 || Subnet::parse(&self.host).is_some_and(|it| it.contains(host)))
     }
 
-    /// True if the entry decides about the operation. To allow an operation may allow others too, as
-    /// `StandardAuthorizerData.findResult` says. To deny it denies no other.
+    /// True if the ACL applies to the operation. An ALLOW can imply other operations, such as DESCRIBE for READ, but a
+    /// DENY implies none (`StandardAuthorizerData.findResult`).
     pub fn covers(&self, operation: Operation) -> bool {
         use Operation as O;
         if self.operation == operation || self.operation == O::All {

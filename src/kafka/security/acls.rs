@@ -1,4 +1,4 @@
-//! All access control entries of a cluster, by id and by resource.
+//! All ACLs of a cluster, indexed by id and by resource.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,7 +12,7 @@ use crate::{
     filter::AclFilter,
 };
 
-/// Each entry of `by_id` is in `by_resource` too, under its type and the name in its pattern.
+/// A set of ACLs. Every entry of `by_id` is also in `by_resource`, under its resource type and pattern name.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Acls {
     by_id: BTreeMap<Uuid, Arc<Acl>>,
@@ -20,7 +20,7 @@ pub struct Acls {
 }
 
 impl Acls {
-    /// True if no resource has an entry.
+    /// True if there are no ACLs.
     pub fn is_empty(&self) -> bool {
         self.by_id.is_empty()
     }
@@ -37,7 +37,7 @@ impl Acls {
         of_name.is_some_and(|acls| acls.contains(acl))
     }
 
-    /// Adds an entry, in place of one with the same id.
+    /// Adds an ACL, replacing any with the same id.
     pub fn insert(&mut self, id: Uuid, acl: Acl) {
         self.remove(id);
         let acl = Arc::new(acl);
@@ -46,7 +46,7 @@ impl Acls {
         self.by_id.insert(id, acl);
     }
 
-    /// Removes an entry; an unknown id is no error.
+    /// Removes an ACL. An unknown id is ignored.
     pub fn remove(&mut self, id: Uuid) {
         let Some(acl) = self.by_id.remove(&id) else { return };
         let Some(names) = self.by_resource.get_mut(&acl.resource_type) else { return };
@@ -61,12 +61,12 @@ impl Acls {
         }
     }
 
-    /// Returns the entries that a filter finds, with their ids.
+    /// Returns the ACLs that match a filter, with their ids.
     pub fn matching<'a>(&'a self, filter: &'a AclFilter) -> impl Iterator<Item = (Uuid, &'a Acl)> {
         self.iter().filter(move |(_, acl)| filter.matches(acl))
     }
 
-    /// Returns the entries whose patterns stand for the resource.
+    /// Returns the ACLs whose patterns match the resource.
     pub fn about<'a>(&'a self, kind: ResourceType, name: &'a str) -> impl Iterator<Item = &'a Acl> {
         let names = self.by_resource.get(&kind);
         let by_prefix = name
@@ -84,7 +84,7 @@ impl Acls {
         by_prefix.chain(by_wildcard).map(Arc::as_ref)
     }
 
-    /// Returns the entries about resources of a type, whatever their names.
+    /// Returns all ACLs for a resource type.
     pub fn of_type(&self, kind: ResourceType) -> impl Iterator<Item = &Acl> {
         let names = self.by_resource.get(&kind).into_iter().flatten();
         names.flat_map(|(_, acls)| acls).map(Arc::as_ref)

@@ -1,7 +1,7 @@
-//! The decisions of Kafka's `StandardAuthorizer`.
+//! ACL evaluation, as in Kafka's `StandardAuthorizer`.
 //!
-//! A super user may do everything. For others one entry that denies outweighs all that allow. Without an entry that
-//! allows, the answer is no, unless no entry is about the resource and `allow.everyone.if.no.acl.found` is set.
+//! Super users are always allowed. For others, a matching DENY overrides every ALLOW. Without a matching ALLOW access
+//! is denied, unless the resource has no ACLs at all and `allow.everyone.if.no.acl.found` is set.
 
 use std::collections::BTreeSet;
 
@@ -11,26 +11,26 @@ use crate::{
     principal::Principal,
 };
 
-/// Decides by ACLs what a client may do (`StandardAuthorizer`).
+/// Authorizes operations against a set of ACLs (`StandardAuthorizer`).
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Authorizer {
-    /// `super.users`, as `User:alice`.
+    /// `super.users`, each in the form `User:alice`.
     pub super_users: BTreeSet<String>,
     /// `allow.everyone.if.no.acl.found`
     pub allow_if_no_acl: bool,
 }
 
-/// A client that asks for something.
+/// The client that an operation is authorized for.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Requester {
-    /// The user that the client proved to be.
+    /// The authenticated user.
     pub principal: Principal,
     /// The client's IP address.
     pub host: String,
 }
 
 impl Authorizer {
-    /// True if the client may do that. An entry that denies counts before one that allows.
+    /// True if the client may perform the operation on the resource. DENY takes precedence over ALLOW.
     pub fn allows(
         &self,
         acls: &Acls,
@@ -57,7 +57,7 @@ impl Authorizer {
         is_allowed || (!is_known && self.allow_if_no_acl)
     }
 
-    /// True if there may be a resource of the type on which the operation is allowed
+    /// True if the operation is allowed on at least one possible resource of the type
     /// (`Authorizer.authorizeByResourceType`).
     pub fn allows_any(
         &self,
@@ -66,7 +66,7 @@ impl Authorizer {
         operation: Operation,
         kind: ResourceType,
     ) -> bool {
-        // Kafka asks for this name too. It finds super users, and clusters that allow what no entry is about.
+        // Kafka probes the same dummy name, which covers super users and `allow.everyone.if.no.acl.found`.
         if self.allows(acls, who, operation, (kind, "hardcode")) {
             return true;
         }
@@ -80,7 +80,7 @@ impl Authorizer {
     }
 }
 
-/// True if the first entry is about every resource that the other one is about.
+/// True if the pattern of `acl` matches every resource that the pattern of `other` does.
 fn covers_all(acl: &Acl, other: &Acl) -> bool {
     match acl.pattern_type {
         PatternType::Prefixed => other.resource_name.starts_with(&acl.resource_name),
@@ -98,7 +98,7 @@ mod tests {
 
     use super::*;
 
-    /// Reads lines such as `User:alice@* allow Read Topic orders*`, where a last `*` after a name means a prefix.
+    /// Reads lines such as `User:alice@* allow Read Topic orders*`, where a trailing `*` makes the name a prefix.
     fn acls(lines: &[&str]) -> Acls {
         let mut acls = Acls::default();
         for (id, line) in (1..).zip(lines) {

@@ -1,12 +1,12 @@
-//! The errors of clients that cannot prove who they are.
+//! Authentication errors.
 
-/// Why a client is not the user that it claims to be.
+/// Why a SASL exchange failed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum SaslError {
-    /// The client learns no more, because details would tell whether the user exists.
+    /// Invalid credentials. The client gets no details, which could reveal whether the user exists.
     #[error("invalid credentials")]
     Credentials,
-    /// The client learns the reason.
+    /// A failure whose message is sent to the client.
     #[error("{0}")]
     Refused(String),
 }

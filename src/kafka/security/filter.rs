@@ -7,7 +7,7 @@ const ANY: i8 = 1;
 /// `PatternType.MATCH`
 const MATCH: i8 = 2;
 
-/// A value of a filter: one, or any.
+/// One field of a filter: a specific value, or any.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum Choice<T> {
@@ -16,7 +16,7 @@ pub enum Choice<T> {
 }
 
 impl<T: PartialEq> Choice<T> {
-    /// Reads a code of a request; `None` if it is unknown.
+    /// Decodes a request's code, using `one` for specific values; `None` if it is unknown.
     pub fn from_code(code: i8, one: impl Fn(i8) -> Option<T>) -> Option<Self> {
         if code == ANY { Some(Choice::Any) } else { one(code).map(Choice::Only) }
     }
@@ -29,18 +29,18 @@ impl<T: PartialEq> Choice<T> {
     }
 }
 
-/// The patterns that a filter takes.
+/// The pattern types that a filter selects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum PatternChoice {
     Any,
-    /// All patterns that stand for the resource of the filter's name.
+    /// All patterns that match the filter's resource name: literal, wildcard and prefixed.
     Match,
     Only(PatternType),
 }
 
 impl PatternChoice {
-    /// Reads a code of a request; `None` if it is unknown.
+    /// Decodes a request's code; `None` if it is unknown.
     pub fn from_code(code: i8) -> Option<Self> {
         match code {
             ANY => Some(PatternChoice::Any),
@@ -50,7 +50,7 @@ impl PatternChoice {
     }
 }
 
-/// Where a text is `None`, any fits.
+/// A filter over ACLs (`AclBindingFilter`). A string field that is `None` matches anything.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct AclFilter {
@@ -64,7 +64,7 @@ pub struct AclFilter {
 }
 
 impl AclFilter {
-    /// True if the entry fits every part of the filter.
+    /// True if the ACL matches every field of the filter.
     pub fn matches(&self, acl: &Acl) -> bool {
         self.resource_type.has(&acl.resource_type)
             && self.matches_pattern(acl)

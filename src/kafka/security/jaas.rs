@@ -1,10 +1,11 @@
-//! The options of a login module, as `sasl.jaas.config` has them (`JaasConfig`).
+//! Parses the options of a login module in `sasl.jaas.config` (`JaasConfig`).
 //!
-//! `MODULE FLAG name="value" ...;` Quoted words may have anything; `\` takes the next character as it is.
+//! The syntax is `MODULE FLAG name="value" ...;`. Quoted values can contain any character, and `\` escapes the next
+//! one.
 
 use std::{iter::Peekable, str::Chars};
 
-/// Why a text is no configuration of the module. It never repeats values, which may be passwords.
+/// Why a JAAS configuration is invalid. The message never quotes values, which may be passwords.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum JaasError {
     #[error("expected the login module {expected}")]
@@ -15,7 +16,7 @@ pub enum JaasError {
     Option,
 }
 
-/// Returns the options of the only module, whose class has this name.
+/// Returns the options of the single login module, whose simple class name must be `module`.
 pub(crate) fn options(
     text: &str,
     module: &'static str,
@@ -48,7 +49,7 @@ fn skip_space(input: &mut Peekable<Chars<'_>>) {
     while input.next_if(|next| next.is_whitespace()).is_some() {}
 }
 
-/// Reads a word with or without quotes; `None` if there is none, or if its quote does not end.
+/// Reads a token, quoted or not; `None` if there is none or its quote is unterminated.
 fn word(input: &mut Peekable<Chars<'_>>) -> Option<String> {
     skip_space(input);
     let quote = input.next_if(|next| matches!(next, '"' | '\''));

@@ -1,11 +1,17 @@
-//! Proofs of who a client is, and decisions on what it may do. Sans-io: no sockets, no files, no clock.
+//! SASL authentication and ACL authorization. Sans-io: no sockets, files or clock.
 //!
-//! - `sasl`: the exchange of one connection, over `plain` and `scram`
-//! - `jaas`: the users in `plain.sasl.jaas.config`
-//! - `acl`, `acls`, `filter`: access control entries, all of them, and questions about them
-//! - `authorizer`: the decisions of Kafka's `StandardAuthorizer`
+//! Trials use none of this: their clients are `User:ANONYMOUS` and are allowed everything.
 //!
-//! A trial has none of this: its clients are `User:ANONYMOUS` and may do everything.
+//! # Modules
+//!
+//! | module | contents |
+//! |---|---|
+//! | `sasl`, `error` | the server side of one connection's SASL exchange |
+//! | `plain`, `jaas` | the PLAIN mechanism, and its users in `plain.sasl.jaas.config` |
+//! | `scram`, `scram_exchange` | SCRAM credentials and the SCRAM exchange |
+//! | `principal` | the identity of an authenticated client |
+//! | `acl`, `acls`, `filter`, `subnet` | ACLs, their index, filters over them, and CIDR hosts |
+//! | `authorizer` | ACL evaluation, as in Kafka's `StandardAuthorizer` |
 
 mod acl;
 mod acls;

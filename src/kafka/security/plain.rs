@@ -17,7 +17,7 @@ impl fmt::Debug for PlainUsers {
 }
 
 impl PlainUsers {
-    /// Reads the options `user_alice="secret"` of a `PlainLoginModule`.
+    /// Parses the `user_alice="secret"` options of a `PlainLoginModule`. Fails on another module or a syntax error.
     pub fn from_jaas(config: &str) -> Result<Self, JaasError> {
         let options = jaas::options(config, "PlainLoginModule")?;
         let users = options
@@ -26,7 +26,7 @@ impl PlainUsers {
         Ok(PlainUsers(users.collect()))
     }
 
-    /// Returns the name of the user whose password the message has.
+    /// Verifies a PLAIN message and returns the authenticated user name.
     pub(crate) fn verify(&self, message: &[u8]) -> Result<String, SaslError> {
         let parts: Vec<_> = message.split(|byte| *byte == 0).collect();
         let [asked, name, password] = parts[..] else {

@@ -1,20 +1,20 @@
-//! The name by which the authorizer knows a client (`KafkaPrincipal`).
+//! The identity under which a client is authorized (`KafkaPrincipal`).
 
 use std::{fmt, sync::Arc};
 
 const USER: &str = "User:";
 
-/// A user, as ACLs write it: `User:alice`.
+/// A user, in the form used by ACLs: `User:alice`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Principal(Arc<str>);
 
 impl Principal {
-    /// Returns `User:` and the name.
+    /// Returns the principal `User:{name}`.
     pub fn user(name: &str) -> Self {
         Principal(format!("{USER}{name}").into())
     }
 
-    /// Returns the principal of a client that was not asked who it is.
+    /// Returns the principal of an unauthenticated client.
     pub fn anonymous() -> Self {
         Principal::user("ANONYMOUS")
     }

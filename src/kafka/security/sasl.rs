@@ -8,7 +8,7 @@ use crate::{
 };
 use base64::{Engine, prelude::BASE64_STANDARD_NO_PAD as BASE64};
 
-/// A way to prove who a client is (`sasl.mechanism`).
+/// A SASL mechanism (`sasl.mechanism`).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[allow(missing_docs)]
 pub enum Mechanism {
@@ -17,7 +17,7 @@ pub enum Mechanism {
 }
 
 impl Mechanism {
-    /// Those that a broker can offer.
+    /// All supported mechanisms.
     pub const ALL: [Mechanism; 3] = [
         Mechanism::Plain,
         Mechanism::Scram(ScramMechanism::Sha256),
@@ -38,21 +38,21 @@ impl Mechanism {
     }
 }
 
-/// Finds the credential of a user for SCRAM.
+/// Looks up a user's SCRAM credential.
 pub(crate) type ScramUsers<'a> = &'a dyn Fn(ScramMechanism, &str) -> Option<ScramCredential>;
 
-/// The server's side of an exchange.
+/// The server side of a SASL exchange.
 #[derive(Debug)]
 #[allow(missing_docs)]
 pub enum Exchange {
     Started(Mechanism),
     Challenged(Challenge),
-    /// The client is this user.
+    /// The client has authenticated as this user.
     Complete(String),
 }
 
 impl Exchange {
-    /// Answers the client's next message. After an error the exchange is over.
+    /// Processes the client's next token and returns the server's. After an error the exchange must not be used again.
     pub fn answer(
         &mut self,
         message: &[u8],

@@ -18,10 +18,10 @@ pub enum ScramMechanism {
 impl ScramMechanism {
     /// In the order of their codes.
     pub const ALL: [ScramMechanism; 2] = [ScramMechanism::Sha256, ScramMechanism::Sha512];
-    /// Kafka refuses a credential with fewer.
+    /// The minimum iteration count that Kafka accepts.
     pub const MIN_ITERATIONS: i32 = 4096;
 
-    /// Returns the number in requests and records.
+    /// Returns the code used in requests and metadata records.
     pub fn code(self) -> i8 {
         self as i8
     }
@@ -66,7 +66,7 @@ impl ScramMechanism {
     }
 }
 
-/// The proof of a password, without the password (`ScramCredential`).
+/// The stored verifier of a password (`ScramCredential`, RFC 5802).
 #[derive(Clone, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct ScramCredential {
@@ -83,7 +83,7 @@ impl fmt::Debug for ScramCredential {
 }
 
 impl ScramCredential {
-    /// Makes the credential from what a client sends with AlterUserScramCredentials.
+    /// Derives the credential from the salted password in an AlterUserScramCredentials request.
     pub fn from_salted_password(
         mechanism: ScramMechanism,
         salted: &[u8],
@@ -99,7 +99,7 @@ impl ScramCredential {
         }
     }
 
-    /// Makes a credential with the fewest iterations that Kafka takes.
+    /// Derives a credential from a password, with the minimum iteration count.
     pub fn from_password(mechanism: ScramMechanism, password: &str, salt: Vec<u8>) -> Self {
         let iterations = ScramMechanism::MIN_ITERATIONS;
         let count = NonZeroU32::new(iterations.cast_unsigned()).expect("it is not 0");
@@ -108,7 +108,7 @@ impl ScramCredential {
     }
 }
 
-/// Returns random bytes of the operating system, for salts and nonces; no trial needs any.
+/// Returns random bytes from the operating system, for salts and nonces. Not deterministic, so never used in trials.
 pub fn random_bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
     SystemRandom::new().fill(&mut bytes).expect("the operating system has random numbers");

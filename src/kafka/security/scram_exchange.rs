@@ -1,4 +1,4 @@
-//! SCRAM: a client proves that it knows a password, without sending it (RFC 5802, `ScramSaslServer`).
+//! The server side of a SCRAM exchange (RFC 5802, `ScramSaslServer`).
 
 use base64::{Engine, prelude::BASE64_STANDARD as BASE64};
 use subtle::ConstantTimeEq;
@@ -8,29 +8,29 @@ use crate::{
     scram::{ScramCredential, ScramMechanism},
 };
 
-/// The first message of a client.
+/// The client-first message.
 struct ClientFirst<'a> {
-    /// The user that the client wants to act as; empty for itself.
+    /// The user that the client wants to act as; empty for the authenticating user.
     authorization_id: String,
     name: String,
     nonce: &'a str,
-    /// The message without its header, which both sides sign.
+    /// The message without its GS2 header, which is part of the signed `AuthMessage`.
     bare: &'a str,
 }
 
-/// The server's side after its first message.
+/// The server's state after it has sent the server-first message.
 #[derive(Debug)]
 pub struct Challenge {
     mechanism: ScramMechanism,
     pub user: String,
     credential: ScramCredential,
     nonce: String,
-    /// The first messages of both sides.
+    /// The client-first and server-first messages, with which `AuthMessage` starts.
     signed: String,
 }
 
 impl Challenge {
-    /// Answers the client's first message with salt and nonce.
+    /// Processes the client-first message and returns the server-first message, with salt and nonce.
     pub fn begin(
         mechanism: ScramMechanism,
         message: &[u8],
@@ -56,7 +56,7 @@ impl Challenge {
         Ok((challenge, answer.into_bytes()))
     }
 
-    /// Checks the client's proof, and returns the server's.
+    /// Verifies the proof in the client-final message, and returns the server-final message.
     pub fn finish(&self, message: &[u8]) -> Result<Vec<u8>, SaslError> {
         let message = str::from_utf8(message).ok();
         let (unproven, proof) =

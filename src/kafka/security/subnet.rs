@@ -2,7 +2,7 @@
 
 use core::net::IpAddr;
 
-/// The addresses that begin with the same bits.
+/// An IPv4 or IPv6 address range in CIDR notation.
 #[derive(Clone, Copy, Debug)]
 pub struct Subnet {
     address: IpAddr,
@@ -10,7 +10,7 @@ pub struct Subnet {
 }
 
 impl Subnet {
-    /// Reads an address, a slash and a number of bits.
+    /// Parses `address/prefix-length`; `None` if either part is invalid.
     pub fn parse(text: &str) -> Option<Self> {
         let (address, bits) = text.split_once('/')?;
         let subnet = Subnet { address: address.parse().ok()?, bits: bits.parse().ok()? };
@@ -18,7 +18,8 @@ impl Subnet {
         (subnet.bits <= most).then_some(subnet)
     }
 
-    /// True if the host is one of the addresses. A listener for IPv6 shows a client of IPv4 as `::ffff:10.0.0.1`.
+    /// True if the subnet contains the host. IPv4-mapped addresses such as `::ffff:10.0.0.1`, which an IPv6 listener
+    /// reports, count as IPv4.
     pub(crate) fn contains(self, host: &str) -> bool {
         let same_bits = match (self.address, host.parse().map(|host: IpAddr| host.to_canonical())) {
             (IpAddr::V4(own), Ok(IpAddr::V4(host))) => {

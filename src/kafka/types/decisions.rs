@@ -1,8 +1,8 @@
-//! Notes which decisions of the brokers and clients a trial has come to.
+//! Coverage points: records which notable branches of brokers and clients a trial has hit.
 //!
-//! A campaign cannot find a bug in code that none of its trials runs. So a decision that matters names itself with
-//! [`reached!`](crate::reached), and the tests fail if no campaign gets there. Decisions are no part of a trial's history:
-//! no checker sees them, and naming one moves no digest.
+//! A campaign cannot find a bug in code that none of its trials executes. Important branches are therefore marked with
+//! [`reached!`](crate::reached), and the tests fail if no campaign hits one. Coverage points are not part of a trial's
+//! history: the checker does not see them, and adding one changes no digest.
 
 use std::cell::{Cell, RefCell};
 
@@ -10,14 +10,14 @@ use crate::{SortedMap, SortedSet};
 
 thread_local! {
     static IS_NOTING: Cell<bool> = const { Cell::new(false) };
-    /// The names by their address, which is quicker to compare.
+    /// The names, keyed by address, which is faster to compare than the text.
     static NOTED: RefCell<SortedMap<usize, &'static str>> = RefCell::default();
 }
 
-/// Names the branch that the code has just taken: `reached!("leader: refuses a fetch of an older epoch")`. With a
-/// condition in front, it counts only if that holds. Outside of trials it tests one flag and evaluates nothing.
+/// Marks a coverage point: `reached!("follower: truncates its log")`. With a condition as the first argument, the point
+/// is hit only if that is true. Outside trials it checks one flag and does not evaluate the condition.
 ///
-/// The name is the component, a colon, and what it does.
+/// The name has the form `component: what it does`.
 #[macro_export]
 macro_rules! reached {
     ($name:literal) => {
@@ -30,12 +30,12 @@ macro_rules! reached {
     };
 }
 
-/// The names of the decisions that were reached.
+/// The names of the coverage points that were hit.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Decisions(pub SortedSet<&'static str>);
 
 impl Decisions {
-    /// Runs `work`, and returns the decisions that it reached on this thread.
+    /// Runs `work`, and returns its result with the coverage points that it hit on this thread.
     pub fn during<T>(work: impl FnOnce() -> T) -> (T, Decisions) {
         IS_NOTING.set(true);
         let result = work();
@@ -49,7 +49,7 @@ impl Decisions {
         IS_NOTING.get()
     }
 
-    /// Notes a decision whose name comes from a table. All others use [`reached!`](crate::reached).
+    /// Records a coverage point whose name is not a literal. Otherwise use [`reached!`](crate::reached).
     #[cold]
     pub fn note(name: &'static str) {
         NOTED.with_borrow_mut(|noted| noted.insert(name.as_ptr().addr(), name));

@@ -1,4 +1,4 @@
-//! Identifiers and counters. `offset` counts records of a partition; bytes of a file are `position`s.
+//! Newtypes for Kafka's identifiers and counters. An `offset` counts records; a `position` counts bytes in a file.
 
 use std::{
     borrow::Borrow,
@@ -37,7 +37,7 @@ macro_rules! name {
         #[serde(transparent)]
         pub struct $name(pub Arc<str>);
 
-        // Many names are copies of one another, and share their letters.
+        // Many names are clones of the same `Arc`, so compare the pointers first.
         impl Ord for $name {
             #[inline]
             fn cmp(&self, other: &Self) -> Ordering {
@@ -106,15 +106,15 @@ number!(
     Offset, i64
 );
 number!(
-    /// Counts the leaders of one partition.
+    /// A partition's leader epoch, which increases with every leader change (KIP-101).
     LeaderEpoch, i32
 );
 number!(
-    /// Counts the incarnations of one broker: the offset of its registration in the metadata log. -1 if unknown.
+    /// A broker's epoch: the offset of its latest registration in the metadata log; -1 if unknown.
     BrokerEpoch, i64
 );
 number!(
-    /// Counts the changes of one partition's registration at the controller.
+    /// The version of a partition's metadata, which the controller increments on every change.
     PartitionEpoch, i32
 );
 number!(
@@ -122,15 +122,15 @@ number!(
     ProducerId, i64
 );
 number!(
-    /// Counts the incarnations of one producer id; fences older ones.
+    /// The epoch of a producer id. Bumping it fences producers with an older one.
     ProducerEpoch, i16
 );
 number!(
-    /// Number of a record within (producer id, epoch, partition); wraps from `i32::MAX` to 0.
+    /// A record's sequence number for one producer id, epoch and partition. Wraps from `i32::MAX` to 0.
     Sequence, i32
 );
 number!(
-    /// Counts the completed rebalances of one consumer group.
+    /// A consumer group's generation, which increases with every rebalance.
     GenerationId, i32
 );
 name!(
@@ -150,7 +150,7 @@ name!(
     TransactionalId
 );
 
-/// One incarnation of a producer.
+/// A producer id and its epoch.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub struct ProducerIdAndEpoch {
@@ -158,7 +158,7 @@ pub struct ProducerIdAndEpoch {
     pub epoch: ProducerEpoch,
 }
 
-/// The way in which a transaction ends.
+/// Whether a transaction commits or aborts.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[allow(missing_docs)]
@@ -186,7 +186,7 @@ impl BrokerEpoch {
     pub const NONE: BrokerEpoch = BrokerEpoch(-1);
 }
 
-/// Saturates, because a damaged file or an invalid request may have any offset.
+/// Saturates, because a corrupt file or an invalid request can contain any offset.
 impl Add<i64> for Offset {
     type Output = Offset;
 
@@ -205,7 +205,7 @@ impl Sub for Offset {
 }
 
 impl Sequence {
-    /// Returns the sequence after `records` more, wrapping as `DefaultRecordBatch.incrementSequence` does.
+    /// Advances the sequence by `records`, wrapping as `DefaultRecordBatch.incrementSequence` does.
     pub fn plus(self, records: i32) -> Sequence {
         let sum = i64::from(self.0) + i64::from(records);
         let wrapped = sum % (i64::from(i32::MAX) + 1);
@@ -223,13 +223,13 @@ pub struct TopicPartition {
 }
 
 impl TopicPartition {
-    /// Partitions count from 0.
+    /// Partition indexes start at 0.
     pub fn new(topic: impl Into<TopicName>, partition: i32) -> Self {
         TopicPartition { topic: topic.into(), partition }
     }
 }
 
-/// Gathers what belongs to each topic. Kafka's messages name a topic once, with its partitions below it.
+/// Groups entries by topic, since Kafka's messages nest partitions under their topic.
 pub fn by_topic<'p, T>(
     entries: impl IntoIterator<Item = (&'p TopicPartition, T)>,
 ) -> SortedMap<&'p TopicName, Vec<T>> {

@@ -1,12 +1,12 @@
-//! Says which partition of an internal topic keeps the state of a group or of a transactional id.
+//! Maps a group id or transactional id to its partition of an internal topic.
 
-/// Returns the partition that keeps the state of `key`: Java's `String.hashCode` without its sign, modulo the number of
-/// partitions (`GroupCoordinatorService.partitionFor`, `TransactionStateManager.partitionFor`).
+/// Returns the partition that stores the state of `key`: the absolute value of Java's `String.hashCode`, modulo the
+/// partition count (`GroupCoordinatorService.partitionFor`, `TransactionStateManager.partitionFor`).
 pub fn partition_of_key(key: &str, partitions: i32) -> i32 {
     let hash = key
         .encode_utf16()
         .fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
-    // `Utils.abs` takes the least integer to 0.
+    // `Utils.abs` maps `Integer.MIN_VALUE` to 0.
     hash.checked_abs().unwrap_or(0) % partitions.max(1)
 }
 

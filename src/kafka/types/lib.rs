@@ -1,7 +1,18 @@
-//! Kafka's terms as types, so that an offset, an epoch and a partition are never confused.
+//! Newtypes for Kafka's basic concepts, so that offsets, epochs and ids cannot be mixed up.
 //!
-//! The `kafka-protocol` crate has wire types for some of these. The types here are for the code of broker, client and
-//! testbed: cheap to clone, and ordered.
+//! `kafka-protocol` has wire types for some of them. These are the ones that the broker, the clients and the testbed
+//! use internally: they are cheap to clone and ordered.
+//!
+//! # Modules
+//!
+//! | module | contents |
+//! |---|---|
+//! | `ids`, `time` | [`Offset`], [`TopicPartition`], [`Timestamp`], ids and epochs |
+//! | `keys` | [`partition_of_key`], which maps a group or transactional id to its coordinator |
+//! | `nodes` | node names such as `b1` and `c1` |
+//! | `pattern` | [`Pattern`], a size-limited regular expression |
+//! | `sorted_map`, `sorted_set` | [`SortedMap`] and [`SortedSet`], ordered collections that compile quickly |
+//! | `decisions` | coverage points, marked with [`reached!`] |
 
 mod decisions;
 mod ids;

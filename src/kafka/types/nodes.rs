@@ -1,8 +1,8 @@
-//! Names nodes by their ids, as people, events and the names of machines do: `b1`, `c1`.
+//! Converts between node ids and the names used in scenarios, events and reports: `b1`, `c1`.
 
 use super::BrokerId;
 
-/// The first id of nodes that are controllers only; it leaves room for brokers that are added.
+/// The id of the first controller-only node; high enough to leave space for added brokers.
 pub const FIRST_CONTROLLER: i32 = 3001;
 
 /// Returns the name of a node, such as b1 or c1.

@@ -1,4 +1,4 @@
-//! Regular expressions of clients: for transactional ids and for names of topics.
+//! Client-supplied regular expressions, for transactional ids and topic subscriptions.
 
 use regex_automata::{
     Anchored, Input, MatchKind,
@@ -7,10 +7,11 @@ use regex_automata::{
     util::syntax,
 };
 
-/// The most bytes of a compiled expression. A client sends it, but it must not fill the broker's memory.
+/// The size limit of a compiled expression, in bytes, so that a client cannot exhaust the broker's memory.
 const LIMIT: usize = 1 << 20;
 
-/// Kafka uses RE2/J, which also takes linear time and knows `\d` and `\w` only for ASCII.
+/// A compiled regular expression. Like RE2/J, which Kafka uses, it matches in linear time and `\d` and `\w` are ASCII
+/// only.
 #[derive(Debug)]
 pub struct Pattern(dense::DFA<Vec<u32>>);
 

@@ -1,9 +1,9 @@
-//! A map and a set that keep their entries in order, in one vector each.
+//! An ordered map backed by a sorted vector.
 //!
-//! They are used as `BTreeMap` and `BTreeSet` are. For the few entries that most maps here have, they are as fast, and
-//! the compiler takes a tenth of the time for each type of entry: with `BTreeMap` everywhere, a third of the build went
-//! there. An insertion moves all entries behind it, so a map that gets thousands of keys one by one in any order is a
-//! `BTreeMap`, above all if a stranger chooses them. Collecting any number of entries is fine.
+//! It replaces `BTreeMap` for the small maps that dominate this code base. It is as fast for few entries, and each
+//! instantiation compiles in a tenth of the time; `BTreeMap` used to take a third of the build. Insertion is O(n), so
+//! use `BTreeMap` for a map that receives thousands of keys one by one in arbitrary order, especially if an untrusted
+//! client chooses them. `collect` is O(n log n) and fine at any size.
 
 use std::{
     borrow::Borrow,
@@ -83,7 +83,7 @@ impl<K, V> SortedMap<K, V> {
         self.entries.last().map(pair)
     }
 
-    /// Removes the first entry, which moves all others.
+    /// Removes the first entry, in O(n).
     pub fn pop_first(&mut self) -> Option<(K, V)> {
         (!self.is_empty()).then(|| self.entries.remove(0))
     }
@@ -99,7 +99,7 @@ impl<K, V> SortedMap<K, V> {
 
 #[allow(missing_docs, reason = "as in the standard library")]
 impl<K: Ord, V> SortedMap<K, V> {
-    /// Returns where the key is, or where it would be.
+    /// Returns the key's index, or the index at which it would be inserted.
     fn find<Q: Ord + ?Sized>(&self, key: &Q) -> Result<usize, usize>
     where
         K: Borrow<Q>,
@@ -128,7 +128,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         self.find(key).ok().map(|at| &mut self.entries[at].1)
     }
 
-    /// Sets the value of a key and returns the one it had.
+    /// Inserts a value and returns the key's previous one.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.find(&key) {
             Ok(at) => Some(mem::replace(&mut self.entries[at].1, value)),
@@ -176,7 +176,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     }
 }
 
-/// The place of a key in a map.
+/// A vacant or occupied entry of a map.
 pub struct Entry<'a, K, V> {
     map: &'a mut SortedMap<K, V>,
     key: K,
@@ -185,7 +185,7 @@ pub struct Entry<'a, K, V> {
 
 #[allow(missing_docs, reason = "as in the standard library")]
 impl<'a, K, V> Entry<'a, K, V> {
-    /// Returns the value. If the key has none, it gets the one that `make` returns.
+    /// Returns the value, first inserting the result of `make` if the entry is vacant.
     pub fn or_insert_with(self, make: impl FnOnce() -> V) -> &'a mut V {
         let entries = &mut self.map.entries;
         let at = self.place.unwrap_or_else(|at| {
@@ -251,10 +251,10 @@ impl<K: Ord, V> FromIterator<(K, V)> for SortedMap<K, V> {
     }
 }
 
-/// So many entries are inserted one by one in any order.
+/// Up to this many entries are inserted without sorting them first.
 const FEW: usize = 64;
 
-/// Sorts the entries if they are many, so that the insertion of each moves no others. Equal ones keep their order.
+/// Sorts many entries stably, so that each insertion is an append.
 pub(crate) fn in_order<T>(entries: Vec<T>, compare: impl Fn(&T, &T) -> Ordering) -> Vec<T> {
     if entries.len() <= FEW || entries.is_sorted_by(|one, other| compare(one, other).is_le()) {
         return entries;
@@ -264,8 +264,8 @@ pub(crate) fn in_order<T>(entries: Vec<T>, compare: impl Fn(&T, &T) -> Ordering)
     order.into_iter().filter_map(|at| entries[at].take()).collect()
 }
 
-/// Returns the places of entries in their order. It sorts numbers, because the compiler takes long for each type that
-/// is sorted.
+/// Returns the permutation that sorts the entries. It sorts indexes so that the slow-to-compile sort is instantiated
+/// only once.
 fn order(entries: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
     let mut order: Vec<_> = (0..entries).collect();
     order.sort_by(|one, other| compare(*one, *other));

@@ -1,11 +1,11 @@
-//! Record time.
+//! Record timestamps.
 
 use std::fmt;
 
 use retrial_env::WallTime;
 use serde::{Deserialize, Serialize};
 
-/// Milliseconds since the Unix epoch in a record or batch; -1 if Kafka has none.
+/// A record's or batch's timestamp in milliseconds since the Unix epoch; -1 if there is none.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize,
 )]

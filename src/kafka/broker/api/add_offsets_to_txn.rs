@@ -16,7 +16,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     if let Err(code) = allowed.and_then(|()| call.check(Operation::Read, group)) {
         return call.answer(&failure(code));
     }
-    // The client finds the group's coordinator next, which creates the topic if there is none.
+    // The topic may not exist yet: the client's next request, FindCoordinator for the group, creates it.
     let partitions = services.config.broker.offsets_topic_partitions;
     let partition = services.groups.index_of(&body.group_id);
     let partition = partition.unwrap_or_else(|| partition_of_key(&body.group_id, partitions));

@@ -1,7 +1,7 @@
-//! AddPartitionsToTxn, 0 to 5: adds partitions to a producer's transaction, or tells whether they are part of it.
+//! AddPartitionsToTxn, 0 to 5: adds partitions to a producer's transaction, or verifies that they are part of it.
 //!
-//! Clients ask for one transaction, in versions up to 3. Brokers ask for many, before they append to the partitions
-//! (KIP-890).
+//! Clients use versions up to 3, with one transaction per request. Brokers use later versions to verify several
+//! transactions at once before they append (KIP-890).
 
 use futures_util::future::join_all;
 use kafka_protocol::messages::{
@@ -14,7 +14,7 @@ use kafka_protocol::messages::{
 use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 5 };
-/// From here on a request has many transactions.
+/// First version in which a request carries several transactions.
 const BATCHED_SINCE: i16 = 4;
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
@@ -57,7 +57,7 @@ async fn add(
     }
 }
 
-/// Refuses the whole transaction if one of its partitions does not exist, or if the client may not write to it.
+/// Rejects the whole transaction if one of its partitions does not exist, or if the client may not write to it.
 fn refuse_parts(
     image: &Image,
     call: &Call<'_>,

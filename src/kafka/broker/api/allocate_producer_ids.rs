@@ -1,4 +1,4 @@
-//! AllocateProducerIds, 0: a block of producer ids for a broker, from the controller.
+//! AllocateProducerIds, 0: the controller allocates a block of producer ids to a broker.
 
 use crate::api::{nodes::ask_controller, prelude::*};
 

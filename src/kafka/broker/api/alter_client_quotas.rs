@@ -1,4 +1,4 @@
-//! AlterClientQuotas, 0 to 1: quotas of users, client ids and addresses.
+//! AlterClientQuotas, 0 to 1: sets or removes quotas of users, client ids and IP addresses.
 
 use kafka_protocol::messages::{
     alter_client_quotas_request::EntryData as Asked,

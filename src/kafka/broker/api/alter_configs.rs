@@ -1,4 +1,5 @@
-//! AlterConfigs, 0 to 2: all settings of a topic, broker or group at once. Which setting is not named goes back to its default.
+//! AlterConfigs, 0 to 2: replaces the whole configuration of a topic, broker or group. Settings that the request omits
+//! revert to their defaults.
 
 use kafka_protocol::messages::{
     alter_configs_request::AlterConfigsResource,

@@ -1,4 +1,4 @@
-//! AlterPartitionReassignments, 0 to 1: partitions move to other brokers, or stop moving.
+//! AlterPartitionReassignments, 0 to 1: starts or cancels the reassignment of partitions to other brokers.
 
 use crate::api::prelude::*;
 

@@ -1,6 +1,6 @@
-//! AlterReplicaLogDirs, 1 to 2: replicas move to another data directory of their broker.
+//! AlterReplicaLogDirs, 1 to 2: moves replicas to another log directory of their broker.
 //!
-//! A broker has one directory here, so its replicas are already there, and all others are unknown.
+//! This broker has a single log directory. Naming it is a no-op, and any other path gets LOG_DIR_NOT_FOUND.
 
 use kafka_protocol::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,

@@ -1,4 +1,4 @@
-//! AlterShareGroupOffsets, 0: an operator sets where a share group without members goes on (KIP-932).
+//! AlterShareGroupOffsets, 0: sets the start offsets of an empty share group (KIP-932).
 
 use kafka_protocol::messages::alter_share_group_offsets_response::{
     AlterShareGroupOffsetsResponsePartition as PartitionData,

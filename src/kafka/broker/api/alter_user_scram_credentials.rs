@@ -1,4 +1,4 @@
-//! AlterUserScramCredentials, 0: users of SCRAM come, change their passwords, and go.
+//! AlterUserScramCredentials, 0: creates, updates and deletes SCRAM credentials.
 
 use kafka_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
 

@@ -1,9 +1,9 @@
-//! ApiVersions, 0 to 5: what this node serves, in its roles.
+//! ApiVersions, 0 to 5: lists the APIs and versions that this node serves in its roles.
 //!
-//! A version that is not known is answered in version 0 with UNSUPPORTED_VERSION and the range of
-//! ApiVersions itself, so that the client can ask again (KIP-511).
+//! A request of an unknown version gets a version 0 response with UNSUPPORTED_VERSION and the version range of
+//! ApiVersions itself, so that the client can retry (KIP-511).
 //!
-//! The answer also has the features that this node supports, and the levels that the cluster uses.
+//! The response also lists the features that this node supports and the cluster's finalized feature levels.
 
 use kafka_protocol::messages::api_versions_response::{FinalizedFeatureKey, SupportedFeatureKey};
 use retrial_protocol::later_versions::intended_node;
@@ -12,7 +12,7 @@ use crate::{api::prelude::*, config::NodeConfig, metadata::features::supported_f
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 5 };
 
-/// From here on a client may say which node it means (KIP-1242).
+/// First version in which a client can name the cluster and node that it expects to reach (KIP-1242).
 const INTENDED_NODE_SINCE: i16 = 5;
 
 pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
@@ -66,7 +66,7 @@ fn add_features(services: &Services, version: i16, response: &mut ApiVersionsRes
     response.finalized_features_epoch = services.metadata.last_read().0;
 }
 
-/// Refuses a client that means another node, because the address that it knows is of no use to it.
+/// Rejects a client that expects another cluster or node: its address is stale, so it must rebootstrap.
 fn check_intended_node(
     node: &NodeConfig,
     request: &ApiVersionsRequest,
@@ -79,7 +79,7 @@ fn check_intended_node(
     }
 }
 
-/// `ApiVersionsRequest.isValid`: software name and version are words of letters, digits, dots and dashes.
+/// `ApiVersionsRequest.isValid`: the software name and version consist of letters, digits, dots and dashes.
 fn is_legal(request: &ApiVersionsRequest) -> bool {
     is_word(&request.client_software_name) && is_word(&request.client_software_version)
 }

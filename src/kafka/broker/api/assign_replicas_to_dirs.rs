@@ -1,4 +1,4 @@
-//! AssignReplicasToDirs, 0: a broker tells the controller which of its directories replicas are in.
+//! AssignReplicasToDirs, 0: a broker reports to the controller which log directory holds each replica.
 
 use crate::api::{nodes::ask_controller, prelude::*};
 

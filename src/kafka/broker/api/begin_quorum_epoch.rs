@@ -1,4 +1,4 @@
-//! BeginQuorumEpoch, 0 to 1: a voter has been elected, and tells the others.
+//! BeginQuorumEpoch, 0 to 1: a newly elected quorum leader announces its epoch to the other voters.
 
 use retrial_raft as raft;
 use retrial_raft::wire::to_begin_quorum_epoch_response;

@@ -1,4 +1,5 @@
-//! BrokerHeartbeat, 0 to 1: a broker lives, and tells the controller how far it has read and what it wants.
+//! BrokerHeartbeat, 0 to 1: a broker renews its session with the controller, reports its metadata offset, and may ask
+//! to be fenced or to shut down.
 
 use crate::api::{nodes::ask_controller, prelude::*};
 

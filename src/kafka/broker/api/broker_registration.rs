@@ -1,4 +1,4 @@
-//! BrokerRegistration, 0 to 4: a broker has started, and gets its epoch from the controller.
+//! BrokerRegistration, 0 to 4: a starting broker registers with the controller and receives its broker epoch.
 
 use crate::api::{nodes::ask_controller, prelude::*};
 

@@ -1,4 +1,4 @@
-//! A request as its handler gets it, and its answer.
+//! The request as a handler receives it, and the handler's result.
 
 use kafka_protocol::protocol::HeaderVersion;
 use retrial_controller::PartitionQuota;
@@ -21,7 +21,7 @@ pub(crate) use retrial_security::Operation;
 
 pub(crate) use crate::security::access::Resource;
 
-/// Why a connection is closed instead of answered.
+/// Why the broker closes a connection instead of responding.
 #[derive(Debug, thiserror::Error)]
 pub enum Close {
     #[error(transparent)]
@@ -30,14 +30,14 @@ pub enum Close {
     NotServed { key: i16, version: i16 },
     #[error("the controller did not answer")]
     NoController,
-    /// Only the active controller decides, and this node is not it, or not any more.
+    /// The request needs the active controller, which this node is not, or no longer is.
     #[error("this node is not the controller")]
     NotController,
     #[error("the broker is stopping")]
     Stopping,
     #[error("all brokers are fenced")]
     NoBrokers,
-    /// With acks=0 there is no answer that could have the error.
+    /// With `acks=0` there is no response to carry the error.
     #[error("a record sent with acks=0 was not appended")]
     Unacknowledged,
     #[error("the client did not prove who it is")]
@@ -50,10 +50,10 @@ impl From<NotController> for Close {
     }
 }
 
-/// `None` if the request wants no answer.
+/// A handler's result; `Ok(None)` if the request expects no response.
 pub(crate) type Answer = Result<Option<Response>, Close>;
 
-/// The possible senders of a request, by the listener that it came to.
+/// Who may have sent a request, inferred from the listener on which it arrived.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Sender {
     Client,
@@ -61,21 +61,21 @@ pub enum Sender {
     Anyone,
 }
 
-/// The other end of a connection.
+/// The peer of a connection.
 #[derive(Clone, Debug)]
 pub struct Client {
     pub address: Address,
     pub sender: Sender,
-    /// The client as the authorizer knows it; `None` if it may do everything.
+    /// The principal and host for the authorizer; `None` if the client is exempt from authorization.
     pub requester: Option<Requester>,
 }
 
-/// A request as its handler gets it.
+/// A request with its header, client and authorization context.
 pub struct Call<'a> {
     pub head: RequestHead,
     pub client: &'a Client,
     pub access: Access<'a>,
-    /// `None` for nodes, and if no client has a quota.
+    /// `None` for inter-node requests, and if no client quota is configured.
     pub meter: Option<Arc<Meter>>,
     pub body: Bytes,
 }
@@ -85,7 +85,7 @@ impl Call<'_> {
         self.head.version
     }
 
-    /// Returns the client as the group coordinator knows it.
+    /// Returns the client's id, host and API version, for the coordinators.
     pub fn caller(&self) -> Caller {
         Caller {
             client_id: self.head.client_id.clone().unwrap_or_default(),
@@ -94,7 +94,7 @@ impl Call<'_> {
         }
     }
 
-    /// Returns the error if the client may not do that.
+    /// Authorizes the operation. Fails with the resource type's authorization error.
     pub fn check(&self, operation: Operation, resource: Resource<'_>) -> Result<(), ResponseError> {
         self.access.check(operation, resource)
     }
@@ -107,8 +107,8 @@ impl Call<'_> {
         Ok(decode_request(self.body.clone(), self.head.version)?)
     }
 
-    /// Decodes a request of which something is kept after its answer. It gets its own memory, because a slice of the
-    /// frame would keep the whole frame.
+    /// Decodes a request parts of which outlive the response. The body is copied first, because a slice would keep the
+    /// whole receive buffer alive.
     pub fn request_to_keep<R: Codec>(&self) -> Result<R, Close> {
         Ok(decode_request(Bytes::copy_from_slice(&self.body), self.head.version)?)
     }
@@ -117,7 +117,7 @@ impl Call<'_> {
         self.answer_in(self.head.version, response)
     }
 
-    /// Answers a Fetch, with the records of each partition that has some.
+    /// Builds a Fetch response. `records` has one slice for each partition with records, in order.
     pub fn answer_with_records(
         &self,
         head: &FetchResponse,
@@ -130,14 +130,14 @@ impl Call<'_> {
         Ok(Some(Response::around(around.frame, around.places, records)))
     }
 
-    /// Answers in another version than the request's. Only ApiVersions does that.
+    /// Builds a response in a version other than the request's. Only ApiVersions needs this.
     pub fn answer_in<M: Codec + HeaderVersion>(&self, version: i16, response: &M) -> Answer {
         let mut frame = encode_response(self.head.correlation_id, version, response)?;
         self.tell_throttle_time(&mut frame, version);
         Ok(Some(frame.into()))
     }
 
-    /// Counts the work so far, and writes into the answer how long the client is throttled.
+    /// Charges the processing time so far to the request quota, and writes the throttle time into the encoded response.
     pub fn tell_throttle_time(&self, frame: &mut [u8], version: i16) {
         if let (Some(meter), Ok(api)) = (&self.meter, ApiKey::try_from(self.head.api_key)) {
             let wait = meter.count_work();
@@ -145,19 +145,20 @@ impl Call<'_> {
         }
     }
 
-    /// Returns how long the client is throttled, for answers in which that has no fixed place.
+    /// Returns the throttle time, for responses in which `throttle_time_ms` is not at a fixed position.
     pub fn throttle_time_ms(&self) -> i32 {
         self.meter.as_ref().map_or(0, |meter| throttle_time::to_field(meter.count_work()))
     }
 
-    /// Counts the bytes of the request.
+    /// Charges the request's size to the produce quota.
     pub fn count_produced(&self) {
         if let Some(meter) = &self.meter {
             meter.count(Measure::BytesIn, self.body.len());
         }
     }
 
-    /// Counts records that the client shall get. Returns false if it must come back for them later.
+    /// Charges `bytes` to the fetch quota. If that exceeds the quota, undoes the charge and returns false: the client
+    /// must fetch the records again later.
     pub fn may_fetch(&self, bytes: usize) -> bool {
         let Some(meter) = &self.meter else { return true };
         meter.count_work();
@@ -168,21 +169,21 @@ impl Call<'_> {
         is_free
     }
 
-    /// Returns the most bytes that the client can fetch at once without being throttled for certain.
+    /// Returns the largest fetch size, in bytes, that does not exceed the quota by itself.
     pub fn most_to_fetch(&self) -> usize {
         let most = self.meter.as_ref().and_then(|meter| meter.most_at_once(Measure::BytesOut));
         most.map_or(usize::MAX, |bytes| bytes as usize)
     }
 
-    /// Returns the quota for partitions that the request creates or deletes. Clients that send an older version than
-    /// this do not know its error, and are throttled instead.
+    /// Returns the controller mutation quota (KIP-599). Clients older than version `strict_since` do not know
+    /// THROTTLING_QUOTA_EXCEEDED, so they are throttled instead of rejected.
     pub fn partition_quota(&self, strict_since: i16) -> PartitionQuota {
         let is_strict = self.head.version >= strict_since;
         let meter = self.meter.clone();
         meter.map_or_else(PartitionQuota::default, |meter| meter.partitions(is_strict))
     }
 
-    /// Returns the answer, after which the client is not read for as long as it is throttled.
+    /// Attaches the throttle time to the response: the connection is muted for that long after sending it.
     pub fn throttle(&self, answer: Option<Response>) -> Option<Response> {
         let wait = self.meter.as_ref().map(|meter| meter.wait(Duration::ZERO));
         let Some(wait) = wait.filter(|wait| !wait.is_zero()) else { return answer };

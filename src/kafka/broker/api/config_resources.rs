@@ -1,4 +1,4 @@
-//! Resources that have settings, as the requests about settings name them.
+//! Config resources (topics, brokers, groups), shared by the handlers that describe and alter configs.
 
 use retrial_config::{Side, changes_certificates, check_changes, refused_change};
 use retrial_controller::{ConfigChange, altered};
@@ -11,11 +11,11 @@ pub(crate) const TOPIC: i8 = 2;
 pub(crate) const BROKER: i8 = 4;
 pub(crate) const GROUP: i8 = 32;
 
-/// By the numbers of `ConfigResource.Type`.
+/// A config resource, decoded from its `ConfigResource.Type` and name.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum ConfigResource {
     Topic(StrBytes),
-    /// By id; empty for what all brokers share.
+    /// The broker id; empty for the cluster-wide defaults.
     Broker(StrBytes),
     Group(StrBytes),
     Other(i8, StrBytes),
@@ -32,7 +32,7 @@ impl ConfigResource {
     }
 }
 
-/// Returns the error if the client may not do that with the settings of a resource.
+/// Authorizes an operation on the configuration of a resource.
 pub(crate) fn check_config(
     call: &Call<'_>,
     operation: Operation,
@@ -48,7 +48,7 @@ pub(crate) fn check_config(
     call.check(operation, resource).map_err(|code| (code, format!("{kind} authorization failed.")))
 }
 
-/// Departure: settings of client metrics and loggers are not served.
+/// Departure from Kafka: client metrics and broker logger resources are not supported.
 pub(crate) fn unsupported(kind: i8) -> Refusal {
     invalid(format!("Unsupported resource type: {kind}"))
 }
@@ -57,8 +57,8 @@ fn invalid(message: String) -> Refusal {
     (ResponseError::InvalidRequest, message)
 }
 
-/// Checks a change of a broker's settings, or of all brokers', before the controller takes it
-/// (`ConfigAdminManager.preprocess`). Clients must ask the broker itself, which may forward their requests.
+/// Validates a change of a broker's configuration, or of the cluster-wide defaults, before it goes to the controller
+/// (`ConfigAdminManager.preprocess`). A client must send a per-broker change to that broker.
 fn check_broker(
     services: &Services,
     call: &Call<'_>,
@@ -97,11 +97,10 @@ fn check_broker(
     Ok(())
 }
 
-/// The resources that this broker refuses to change, each with its place in the request and the reason.
+/// The resources that this broker rejects, each with its index in the request and the reason.
 pub(crate) type RefusedResources<R> = Vec<(usize, R, Refusal)>;
 
-/// Takes the resources out of a request that the client may not change, or whose change is invalid. The controller gets
-/// the others.
+/// Removes from a request the resources whose change is unauthorized or invalid. The rest go to the controller.
 pub(crate) fn take_refused<R>(
     services: &Services,
     call: &Call<'_>,
@@ -124,7 +123,7 @@ pub(crate) fn take_refused<R>(
     refused
 }
 
-/// Adds the answers for refused resources to those of the controller, in the order of the request.
+/// Merges the results for rejected resources into the controller's, in request order.
 pub(crate) fn put_back<R, A>(
     answers: &mut Vec<A>,
     refused: RefusedResources<R>,

@@ -1,4 +1,4 @@
-//! ConsumerGroupDescribe, 0 to 1: groups of the new protocol with their members and assignments (KIP-848).
+//! ConsumerGroupDescribe, 0 to 1: describes groups of the consumer protocol (KIP-848), with members and assignments.
 
 use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup;
 
@@ -31,7 +31,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
         }
         described.push(found);
     }
-    // Kafka answers first about the groups for which it does not ask the coordinator.
+    // As in Kafka, the groups that were rejected before reaching the coordinator come first.
     response.groups.extend(described);
     call.answer(&response)
 }
@@ -48,7 +48,7 @@ fn describe(services: &Services, call: &Call<'_>, group: WireGroupId) -> Describ
         .with_error_message(Some(StrBytes::from_static_str(message)))
 }
 
-/// True if the client may describe all topics that the group's members have.
+/// True if the client may describe every topic in the members' current and target assignments.
 fn may_see(call: &Call<'_>, group: &DescribedGroup) -> bool {
     let members = group.members.iter();
     let assignments = members.flat_map(|member| [&member.assignment, &member.target_assignment]);

@@ -1,4 +1,4 @@
-//! ConsumerGroupHeartbeat, 0 to 1: members of the new group protocol join, stay and leave (KIP-848).
+//! ConsumerGroupHeartbeat, 0 to 1: a member joins, stays in or leaves a group of the consumer protocol (KIP-848).
 
 use retrial_coordinator::{
     Request,
@@ -42,10 +42,10 @@ fn refuse(code: ResponseError) -> ConsumerGroupHeartbeatResponse {
     ConsumerGroupHeartbeatResponse::default().with_error_code(code.code())
 }
 
-/// Tells the coordinator which topics the group's regular expressions match, of those that this client may describe. The
-/// members get their partitions with later heartbeats.
+/// Resolves the group's regular expressions against the topics that this client may describe, and passes the result to
+/// the coordinator. Members receive the partitions in later heartbeats.
 async fn find(services: &Services, call: &Call<'_>, group: &str, patterns: Vec<StrBytes>) {
-    // With a version that is newer than the image, the coordinator would not look again for a topic in between.
+    // Read the version first: if it were newer than the image, the coordinator would miss a topic created in between.
     let version = services.metadata.published().0 - 1;
     let image = services.metadata.applied_image();
     let found = services.context.compute(move || {

@@ -1,4 +1,4 @@
-//! CreateAcls, 1 to 3: entries that allow or deny operations.
+//! CreateAcls, 1 to 3: creates ACLs.
 
 use kafka_protocol::messages::create_acls_response::AclCreationResult;
 

@@ -1,4 +1,4 @@
-//! CreatePartitions, 0 to 3: more partitions for topics that are there.
+//! CreatePartitions, 0 to 3: adds partitions to existing topics.
 
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use retrial_controller::Request;

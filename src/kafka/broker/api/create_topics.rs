@@ -1,4 +1,4 @@
-//! CreateTopics, 2 to 7: the controller makes topics one after the other.
+//! CreateTopics, 2 to 7: the controller creates topics, in request order.
 
 use kafka_protocol::messages::{
     TopicName,
@@ -56,7 +56,7 @@ fn refuse(name: TopicName) -> CreatableTopicResult {
         .with_error_message(Some(StrBytes::from_static_str("Authorization failed.")))
 }
 
-/// All settings of the topic, with where each value comes from.
+/// Returns the topic's effective configuration, with the source of each value.
 fn effective(services: &Services, given: &SortedMap<String, String>) -> Vec<CreatableTopicConfigs> {
     let image = services.metadata.applied_image();
     let entries = describe_topic(given, broker_layers(&services.config, &image)).map(|setting| {

@@ -1,8 +1,8 @@
-//! The present leader of a partition, which a client gets with the error that this broker does not lead (KIP-951).
+//! Leader hints (KIP-951): a response that says this broker is not the leader also names the current leader.
 
 use crate::{config::BrokerEndpoint, metadata::store::MetadataStore, prelude::*};
 
-/// Collects the leaders of an answer.
+/// Collects the leaders that one response names, so that it can list their endpoints.
 pub(crate) struct CurrentLeaders<'a> {
     metadata: &'a MetadataStore,
     image: Arc<Image>,
@@ -14,7 +14,7 @@ impl<'a> CurrentLeaders<'a> {
         CurrentLeaders { metadata, image: metadata.applied_image(), told: SortedSet::new() }
     }
 
-    /// Returns the partition's leader; `None` if there is no such partition.
+    /// Looks up the partition's leader and remembers it for `endpoints`; `None` if the partition does not exist.
     pub(crate) fn tell(&mut self, topic: &str, partition: i32) -> Option<(BrokerId, LeaderEpoch)> {
         let partition = self.image.topic(topic)?.partitions.get(&partition)?;
         self.told.insert(partition.leader);
@@ -25,13 +25,13 @@ impl<'a> CurrentLeaders<'a> {
         Some(self.image.topic_by_id(id)?.name.to_string())
     }
 
-    /// Returns where the collected leaders can be reached.
+    /// Returns the endpoints of the collected leaders.
     pub(crate) fn endpoints(&self) -> impl Iterator<Item = BrokerEndpoint> + '_ {
         self.told.iter().filter_map(|id| self.metadata.endpoint(*id))
     }
 }
 
-/// Returns the endpoints of the collected leaders, as the response in that module has them.
+/// Converts the endpoints of the collected leaders to the `NodeEndpoint` type of the given response module.
 macro_rules! endpoints {
     ($module:ident, $leaders:expr) => {{
         let endpoints = $leaders.endpoints().map(|it| {

@@ -1,4 +1,4 @@
-//! DeleteAcls, 1 to 3: the entries that a filter finds go.
+//! DeleteAcls, 1 to 3: deletes the ACLs that match the filters.
 
 use kafka_protocol::messages::delete_acls_response::DeleteAclsFilterResult;
 

@@ -1,4 +1,4 @@
-//! DeleteGroups, 0 to 3: empty groups go, with the offsets they committed.
+//! DeleteGroups, 0 to 3: deletes empty groups and their committed offsets.
 
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 
@@ -8,7 +8,7 @@ pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 3 };
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let request: DeleteGroupsRequest = call.request()?;
-    // One coordinator answers for all of its groups at once. A group that is named twice gets one answer.
+    // Each coordinator handles all of its groups in one call. A group that is listed twice gets one result.
     let mut response = DeleteGroupsResponse::default();
     let mut by_coordinator: SortedMap<Option<i32>, Vec<WireGroupId>> = SortedMap::new();
     for group in request.groups_names {
@@ -34,7 +34,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     call.answer(&response)
 }
 
-/// Groups of one coordinator.
+/// Deletes groups that all belong to the same coordinator.
 async fn delete(
     services: &Services,
     call: &Call<'_>,

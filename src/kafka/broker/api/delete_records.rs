@@ -1,8 +1,8 @@
-//! DeleteRecords, 0 to 2: raises the start of logs.
+//! DeleteRecords, 0 to 2: advances the log start offset of partitions.
 //!
-//! Clients cannot read the records before it any more. Their segments are removed by the next retention check. The new
-//! start is stored by a periodic task, so a crash may undo the request, as in Kafka. The answer waits until the active
-//! followers have raised their log starts as well.
+//! Earlier records become unreadable at once, and the next retention check deletes their segments. The new start offset
+//! is checkpointed periodically, so a crash can undo the request, as in Kafka. The response waits until the live
+//! followers have advanced their log start offsets too.
 
 use kafka_protocol::messages::{
     delete_records_request::DeleteRecordsPartition,
@@ -14,7 +14,7 @@ use crate::partition::{error_codes, log_view::ReplicaLog, partition::Partition, 
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 2 };
 
-/// `DeleteRecordsRequest.HIGH_WATERMARK`: everything there is.
+/// `DeleteRecordsRequest.HIGH_WATERMARK`: delete all committed records.
 const TO_HIGH_WATERMARK: i64 = -1;
 /// `DeleteRecordsResponse.INVALID_LOW_WATERMARK`.
 const NO_LOW_WATERMARK: i64 = -1;
@@ -23,7 +23,7 @@ const NO_LOW_WATERMARK: i64 = -1;
 struct Deletion {
     index: i32,
     result: Result<Offset, ResponseError>,
-    /// The offset that the followers have not reached yet.
+    /// The log start offset that the followers have yet to reach.
     waits: Option<(Arc<Partition>, Offset)>,
 }
 
@@ -42,7 +42,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
         .collect();
     wait_on(&services.context, timeout, &waiting, || {
         let all = deletions.iter_mut().flat_map(|(_, deletions)| deletions);
-        // Looks at each, even after one that waits.
+        // No short circuit: every deletion must be updated, even after one that is still pending.
         all.filter_map(|deletion| (!deletion.look()).then_some(())).count() == 0
     })
     .await;
@@ -56,7 +56,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
 }
 
 impl Deletion {
-    /// Looks at the replicas again. Returns true if nothing is left to wait for.
+    /// Rechecks the low watermark. Returns true if the deletion has completed or failed.
     fn look(&mut self) -> bool {
         let Some((partition, offset)) = &self.waits else { return true };
         match low_watermark(partition) {
@@ -107,7 +107,7 @@ fn delete(
     }
 }
 
-/// Raises the log start. Returns where the replicas' logs must start then.
+/// Advances the leader's log start offset. Returns the offset that the low watermark must reach.
 fn raise_start(
     services: &Services,
     call: &Call<'_>,

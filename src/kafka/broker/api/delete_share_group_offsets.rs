@@ -1,4 +1,4 @@
-//! DeleteShareGroupOffsets, 0: a share group without members forgets how far it is in topics (KIP-932).
+//! DeleteShareGroupOffsets, 0: deletes the offsets of an empty share group for the given topics (KIP-932).
 
 use kafka_protocol::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic as Topic;
 use retrial_coordinator::group::consumer::Refusal;

@@ -1,4 +1,4 @@
-//! DeleteTopics, 1 to 6: by name, or from version 6 on by name or id.
+//! DeleteTopics, 1 to 6: deletes topics by name, or from version 6 on by name or id.
 
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
 use retrial_controller::Request;
@@ -7,7 +7,7 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 1, max: 6 };
 const STRICT_QUOTA_SINCE: i16 = 5;
-/// An older client does not know TOPIC_DELETION_DISABLED.
+/// First version that knows TOPIC_DELETION_DISABLED.
 const DISABLED_CODE_SINCE: i16 = 3;
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
@@ -26,7 +26,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     call.answer(&response)
 }
 
-/// Takes out the topics that the client may not delete. Unknown ids are left to the controller.
+/// Removes from the request the topics that the client may not delete. Unknown ids are left to the controller.
 fn take_denied(
     services: &Services,
     call: &Call<'_>,

@@ -1,4 +1,4 @@
-//! DescribeAcls, 1 to 3: the entries that a filter finds, by resource.
+//! DescribeAcls, 1 to 3: lists the ACLs that match a filter, grouped by resource.
 
 use kafka_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 use retrial_security::{Acl, AclFilter, Choice, PatternChoice, Permission, ResourceType};
@@ -14,7 +14,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let filter = match allowed.and(filter(&request).ok_or(ResponseError::InvalidRequest)) {
         Ok(filter) => filter,
         Err(code) => {
-            // Without a text Java's client tells its own for the error, but not with an empty one.
+            // The Java client falls back to the error's default message if this is null, but not if it is empty.
             let refused = DescribeAclsResponse::default().with_error_message(None);
             return call.answer(&refused.with_error_code(code.code()));
         }

@@ -13,10 +13,10 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 1 };
 
-/// The name that a type of entity must have.
+/// The condition on the entity's name, for one entity type.
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Match {
-    /// `None` for the quota of all without one of their own.
+    /// `None` matches the default entity.
     Exactly(Option<String>),
     Any,
 }

@@ -1,8 +1,8 @@
-//! DescribeCluster, 0 to 2: the brokers, and the controller. A node that is only a controller answers with the
-//! controllers (KIP-919).
+//! DescribeCluster, 0 to 2: lists the brokers and the controller. A controller-only node lists the controllers instead
+//! (KIP-919).
 //!
-//! Departures: a controller answers with all voters, where Kafka's knows those that have registered. A broker answers
-//! with the active controller if that is an unfenced broker too. Kafka's broker names a random one, because each
+//! Departures from Kafka: a controller lists all voters, not only those that have registered. A broker names the active
+//! controller as the controller if that is also an unfenced broker; Kafka names a random broker, since any of them
 //! forwards requests.
 
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
@@ -13,10 +13,10 @@ use crate::{api::operations, config::BrokerEndpoint};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 2 };
 
-/// `EndpointType`: what kind of listener the client believes that it asks.
+/// `EndpointType`: the kind of listener that the client expects to have reached.
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
-/// From here on a wrong kind has error codes of its own.
+/// First version with dedicated error codes for a wrong endpoint type.
 const ENDPOINT_TYPE_SINCE: i16 = 1;
 
 pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {

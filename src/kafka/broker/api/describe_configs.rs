@@ -1,4 +1,4 @@
-//! DescribeConfigs, 1 to 4: settings of topics, groups and this broker, with where each value comes from.
+//! DescribeConfigs, 1 to 4: the configuration of topics, groups and this broker, with the source of each value.
 
 use kafka_protocol::messages::{
     describe_configs_request::DescribeConfigsResource,
@@ -60,7 +60,7 @@ fn settings(
                 .ok_or((ResponseError::UnknownTopicOrPartition, String::new()))?;
             Ok(describe_topic(&topic.config, layers).collect())
         }
-        // Only the changes for all brokers.
+        // An empty id selects only the dynamic cluster-wide defaults.
         ConfigResource::Broker(id) if id.is_empty() => {
             let mut shared: Vec<_> =
                 describe_broker(BrokerLayers { own: None, ..layers }).collect();
@@ -96,7 +96,7 @@ fn settings(
     }
 }
 
-/// Returns the broker's settings, with its id and its addresses, which `NodeConfig` has in fields of their own.
+/// Returns the broker's static settings plus its id, rack, listeners and log directory, which are kept separately.
 fn with_place(services: &Services) -> Settings {
     let node = &services.config;
     let mut settings = node.broker.settings.clone();
@@ -118,7 +118,7 @@ fn with_place(services: &Services) -> Settings {
     settings
 }
 
-/// Returns the changed settings of a broker, or of all, that only a listener or a plug-in has.
+/// Returns the dynamic broker settings that are not in the settings table: those of a listener or a plug-in.
 fn other_settings(services: &Services, asked: &DescribeConfigsResource) -> Vec<OtherSetting> {
     let image = services.metadata.applied_image();
     let layers = broker_layers(&services.config, &image);
@@ -138,7 +138,7 @@ fn is_wanted(asked: &DescribeConfigsResource, name: &str) -> bool {
     }
 }
 
-/// Returns the answer for a setting that only a listener or a plug-in has. It is as Kafka's, which calls it read-only.
+/// Builds the entry for a listener's or plug-in's setting. Kafka reports these as read-only, and so does this.
 fn other_entry(
     request: &DescribeConfigsRequest,
     setting: OtherSetting,
@@ -198,7 +198,7 @@ pub(crate) fn source_code(source: ConfigSource) -> i8 {
 
 const SHORT_MAX: i64 = i16::MAX as i64;
 
-/// The type of a setting that only a plug-in knows.
+/// The type of a setting that only a plug-in defines.
 const UNKNOWN_TYPE: i8 = 0;
 
 /// `DescribeConfigsResponse.ConfigType`.

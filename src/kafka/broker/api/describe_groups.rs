@@ -1,6 +1,6 @@
 //! DescribeGroups, 0 to 6: state, protocol and members of groups that this broker coordinates.
 //!
-//! A group that is not known is dead, and from version 6 on also an error.
+//! An unknown group is reported in state `Dead`, and from version 6 on also with GROUP_ID_NOT_FOUND.
 
 use kafka_protocol::messages::describe_groups_response::DescribedGroup;
 

@@ -1,7 +1,7 @@
-//! DescribeLogDirs, 1 to 5: the broker's data directory, the room it has, and how large its logs are.
+//! DescribeLogDirs, 1 to 5: the broker's log directory, its total and usable space, and the size of each log.
 //!
-//! There is one directory, which cannot be cordoned, and no log is ever on its way to another. A directory that failed is
-//! not told of: the broker stops with it, as Kafka's does with its last.
+//! There is a single directory, which cannot be cordoned, so there are no future replicas. An offline directory is
+//! never reported: the broker shuts down when it fails, as Kafka does when its last directory fails.
 
 use kafka_protocol::messages::{
     describe_log_dirs_request::DescribableLogDirTopic,
@@ -44,7 +44,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
     call.answer(&DescribeLogDirsResponse::default().with_results(vec![described]))
 }
 
-/// The logs asked for that are here; what is not here is not told of. `None` asks for all of them.
+/// Describes the requested logs, omitting those that this broker does not host. `None` selects all logs.
 fn topics(
     services: &Services,
     asked: Option<&[DescribableLogDirTopic]>,
@@ -57,7 +57,7 @@ fn topics(
                 .iter()
                 .any(|it| it.topic.as_str() == topic.as_str() && it.partitions.contains(index))
         });
-        // As in Kafka, the log of metadata is not among the brokers' logs.
+        // As in Kafka, the metadata log is not listed.
         if topic.as_str() != METADATA_TOPIC && is_wanted {
             by_topic.entry(topic.clone()).or_default().push(describe(&partition));
         }
@@ -70,7 +70,7 @@ fn topics(
     topics.collect()
 }
 
-/// A leader's log lags behind nothing.
+/// The offset lag is always reported as 0.
 fn describe(partition: &Partition) -> DescribeLogDirsPartition {
     let size = i64::try_from(partition.log().size()).unwrap_or(i64::MAX);
     DescribeLogDirsPartition::default()

@@ -1,4 +1,4 @@
-//! DescribeProducers, 0: the idempotent producers that have written to a partition lately.
+//! DescribeProducers, 0: lists the idempotent and transactional producers in a partition's producer state.
 
 use kafka_protocol::messages::describe_producers_response::{
     PartitionResponse, ProducerState, TopicResponse,

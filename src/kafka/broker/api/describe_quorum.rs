@@ -8,9 +8,9 @@ use retrial_raft::ReplicaProgress;
 use crate::{api::prelude::*, quorum::handle::Description};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 2 };
-/// From here on an answer has messages, the addresses of the voters, and the ids of directories (KIP-853).
+/// First version with error messages, voter endpoints and directory ids (KIP-853).
 const DETAILS_SINCE: i16 = 2;
-/// Unknown, in a time or an offset.
+/// An unknown timestamp or offset.
 const UNKNOWN: i64 = -1;
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
@@ -88,12 +88,12 @@ fn describe(
     replica: &ReplicaProgress,
 ) -> ReplicaState {
     let wall = services.context.wall_time().0;
-    // The leader's times are on the clock of its deadlines.
+    // The leader tracks these times on the monotonic clock; the response needs wall-clock time.
     let time = |at: Instant| {
         let ago = i64::try_from(described.now.since(at).as_millis()).unwrap_or(i64::MAX);
         wall.saturating_sub(ago)
     };
-    // The leader does not fetch, and is never behind.
+    // The leader does not fetch and is always caught up.
     let leads = replica.replica.id == services.config.broker_id;
     let unknown = if leads { wall } else { UNKNOWN };
     ReplicaState::default()

@@ -1,4 +1,4 @@
-//! DescribeShareGroupOffsets, 0 to 1: where the records in flight of share groups begin, and their lag (KIP-932,
+//! DescribeShareGroupOffsets, 0 to 1: the share-partition start offsets of share groups, and their lag (KIP-932,
 //! KIP-1226).
 
 use kafka_protocol::messages::{
@@ -79,7 +79,7 @@ async fn describe(
     Ok(topics)
 }
 
-/// Returns the partitions of the request, or all of the group that the client may see. They have no offsets yet.
+/// Returns the requested partitions, or all of the group's that the client may describe, with offsets unset.
 fn wanted(services: &Services, call: &Call<'_>, asked: &AskedGroup) -> Result<Vec<Topic>, Refusal> {
     if asked.group_id.is_empty() {
         return Err(ResponseError::InvalidGroupId.into());
@@ -103,7 +103,7 @@ fn topic<'a>(name: &str, partitions: impl Iterator<Item = &'a i32>) -> Topic {
     Topic::default().with_topic_name(text(name).into()).with_partitions(partitions.collect())
 }
 
-/// Returns the number of offsets that the group has not finished; `None` if that is not known.
+/// Returns the number of offsets whose delivery is not complete; `None` if unknown.
 async fn lag(services: &Services, id: &TopicPartition, state: &ShareState) -> Option<i64> {
     if state.start < 0 || state.complete < 0 {
         return None;

@@ -1,7 +1,7 @@
-//! DescribeTopicPartitions, 0: topics and partitions page by page.
+//! DescribeTopicPartitions, 0: describes topics and partitions, with pagination.
 //!
-//! A request names topics, or none for all of them. The answer holds as many partitions as the request
-//! and `max.request.partition.size.limit` allow, and a cursor that says where the next request goes on.
+//! An empty topic list selects all topics. The response holds as many partitions as the request and
+//! `max.request.partition.size.limit` allow, and a cursor for the next page.
 
 use kafka_protocol::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
@@ -11,13 +11,13 @@ use crate::api::{operations, prelude::*};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
 
-/// The topics and partitions that a request wants.
+/// The topics and partitions that a request selects.
 struct Wanted {
-    /// From the cursor's topic on, by name.
+    /// Sorted by name, starting at the cursor's topic.
     topics: SortedSet<String>,
-    /// The cursor: its topic and the first partition of it.
+    /// The cursor: a topic and its first partition to describe.
     from: Option<(String, usize)>,
-    /// All topics are wanted, so one that is gone meanwhile is no error.
+    /// The request selects all topics, so a topic that has since been deleted is not an error.
     all: bool,
 }
 
@@ -25,7 +25,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let request: DescribeTopicPartitionsRequest = call.request()?;
     let image = services.metadata.applied_image();
     let Some(wanted) = sort_out(&image, &request) else {
-        // `DescribeTopicPartitionsRequest.getErrorResponse`: there is no place for an error but the topics.
+        // `DescribeTopicPartitionsRequest.getErrorResponse`: the response has no top-level error code.
         let topics = request.topics.iter();
         let topics = topics.map(|it| failed(&it.name, ResponseError::InvalidRequest)).collect();
         return call.answer(&DescribeTopicPartitionsResponse::default().with_topics(topics));
@@ -35,7 +35,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
     call.answer(&page(services, call, &image, &wanted, limit))
 }
 
-/// `None` for a cursor that cannot be.
+/// Returns `None` if the cursor is invalid.
 fn sort_out(image: &Image, request: &DescribeTopicPartitionsRequest) -> Option<Wanted> {
     let all = request.topics.is_empty();
     let from = match &request.cursor {

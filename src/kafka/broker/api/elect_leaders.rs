@@ -1,4 +1,4 @@
-//! ElectLeaders, 0 to 2: preferred leaders, or leaders of last resort, by an operator's order.
+//! ElectLeaders, 0 to 2: triggers preferred or unclean leader elections.
 
 use crate::api::prelude::*;
 

@@ -1,6 +1,7 @@
 //! EndTxn, 0 to 5: commits or aborts a producer's transaction.
 //!
-//! From version 5 on the client knows transaction version 2, and the answer has the epoch of its next transaction.
+//! From version 5 on the client supports transaction version 2 (KIP-890), and the response carries the producer epoch
+//! for its next transaction.
 
 use crate::api::prelude::*;
 

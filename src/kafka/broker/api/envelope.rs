@@ -1,12 +1,12 @@
 //! Envelope, 0: a client's request that another broker has forwarded to the active controller (KIP-590).
 //!
-//! The client's rights count, not those of the broker that has forwarded its request.
+//! The request is authorized against the client's principal, not the forwarding broker's.
 
 use crate::api::prelude::*;
 use crate::{api::call::Client, security::envelope};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
-/// Every frame begins with its length; the request in an envelope does not.
+/// Size of a frame's length prefix, which the messages inside an envelope omit.
 const LENGTH_BYTES: usize = 4;
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {

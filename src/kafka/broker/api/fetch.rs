@@ -1,15 +1,16 @@
-//! Fetch, 4 to 18: batches as they lie in the log. They are read from the files while the answer is sent.
+//! Fetch, 4 to 18: returns record batches as stored in the log. They are read from the segment files while the response
+//! is being sent.
 //!
-//! A request that finds fewer than `min_bytes` waits until there are enough, or `max_wait_ms` has passed. In a session
-//! (`fetch_sessions`) the request names only what has changed, and the answer has only what is new. Clients see
-//! committed records, which are those below the high watermark. With `isolation.level=read_committed` they see records
-//! below the last stable offset, and skip those of aborted transactions themselves. Followers see all. A follower's fetch
-//! tells the leader how far it has replicated.
+//! A request that finds fewer than `min_bytes` waits until there are enough or `max_wait_ms` has passed. Within a fetch
+//! session (`fetch_sessions`) requests and responses are incremental. Consumers see the records below the high
+//! watermark; with `isolation.level=read_committed` only those below the last stable offset, and they skip aborted
+//! transactions themselves. Followers read up to the log end offset, and their fetch offset shows the leader how far
+//! they have replicated.
 //!
-//! A client that is over its quota gets an empty answer, and comes back for the records when it may.
+//! A client that exceeds its quota gets an empty response and fetches the records again after the throttle time.
 //!
-//! Departure from Kafka: if a session names a deleted topic by its id the error is UNKNOWN_TOPIC_ID. Kafka's session
-//! keeps the name, and the error is UNKNOWN_TOPIC_OR_PARTITION or INCONSISTENT_TOPIC_ID.
+//! Departure from Kafka: a deleted topic that a session refers to by id gets UNKNOWN_TOPIC_ID. Kafka's session caches
+//! the name, so it returns UNKNOWN_TOPIC_OR_PARTITION or INCONSISTENT_TOPIC_ID.
 
 use std::mem::take;
 
@@ -36,16 +37,16 @@ use crate::{
 };
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 4, max: 18 };
-/// From here on topics are named by id.
+/// First version that identifies topics by id.
 const TOPIC_IDS_SINCE: i16 = 13;
-/// From here on a follower names itself in a structure of its own.
+/// First version in which a follower identifies itself in `ReplicaState` (KIP-903).
 const REPLICA_STATE_SINCE: i16 = 15;
-/// From here on a client may read from followers and names its rack (KIP-392).
+/// First version in which a client sends its rack and may fetch from a follower (KIP-392).
 const FOLLOWERS_READ_SINCE: i16 = 11;
-/// From here on an answer has the present leader (KIP-951).
+/// First version with leader hints in the response (KIP-951).
 const LEADERS_SINCE: i16 = 16;
 
-/// From here on a replica says which high watermark it knows (KIP-1166).
+/// First version in which a replica sends its own high watermark (KIP-1166).
 const HIGH_WATERMARK_SINCE: i16 = 18;
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
@@ -87,7 +88,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     call.answer_with_records(&head, &topics, records)
 }
 
-/// True if the request is for the metadata log, which the quorum answers (`ControllerApis.handleFetch`).
+/// True if the request is for the metadata log, which the quorum serves (`ControllerApis.handleFetch`).
 fn is_about_metadata(request: &FetchRequest) -> bool {
     let [topic] = &request.topics[..] else { return false };
     topic.topic_id == METADATA_TOPIC_ID || topic.topic.as_str() == METADATA_TOPIC
@@ -138,7 +139,7 @@ fn topic_key(version: i16, name: &WireTopicName, id: Uuid) -> TopicKey {
     }
 }
 
-/// Copies what the request wants, because a session keeps it.
+/// Copies the request's partitions into owned data, because a session outlives the request.
 fn demand(request: &FetchRequest, version: i16, standing: Standing) -> Demand {
     let mut asks = RequestedPartitions::new();
     for topic in &request.topics {
@@ -171,7 +172,7 @@ fn demand(request: &FetchRequest, version: i16, standing: Standing) -> Demand {
     }
 }
 
-/// Puts neighbours of one topic together, as Kafka does. Partitions keep their order.
+/// Groups consecutive partitions of the same topic, as Kafka does, preserving their order.
 fn by_topic(answers: Vec<Answered>) -> (Vec<FetchedTopic>, Vec<Slice>) {
     let mut topics: Vec<FetchedTopic> = Vec::new();
     let mut records = Vec::new();
@@ -196,7 +197,7 @@ fn by_topic(answers: Vec<Answered>) -> (Vec<FetchedTopic>, Vec<Slice>) {
 }
 
 fn data(index: i32, found: &mut PartitionRead) -> FetchedPartition {
-    // Kafka's message has an empty list where nothing is set.
+    // In Kafka's message class the unset value is an empty list, not null.
     let aborted = if found.error.is_some() { Some(Vec::new()) } else { found.aborted.take() };
     let (diverging, preferred) = match found.redirect {
         Some(Redirect::Diverging { epoch, end }) => (Some((epoch.0, end.0)), -1),
@@ -218,7 +219,7 @@ fn data(index: i32, found: &mut PartitionRead) -> FetchedPartition {
     }
 }
 
-/// Finds the partitions.
+/// Resolves and authorizes the partitions to read.
 fn look_up(services: &Services, call: &Call<'_>, reads: Vec<Read>) -> Vec<Wanted> {
     let image = services.metadata.applied_image();
     let by_topic = services.partitions.lock();
@@ -246,7 +247,7 @@ fn is_misled(answer: &Answered) -> bool {
     matches!(answer.found.error, Some(NotLeaderOrFollower | FencedLeaderEpoch))
 }
 
-/// Adds the present leaders to errors that say that this broker does not lead.
+/// Adds leader hints to the partitions whose error says that the client's leader is stale.
 fn tell_leaders(services: &Services, answers: &mut [Answered]) -> Vec<NodeEndpoint> {
     if !answers.iter().any(is_misled) {
         return Vec::new();

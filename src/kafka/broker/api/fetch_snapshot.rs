@@ -1,4 +1,4 @@
-//! FetchSnapshot, 0 to 1: a part of a snapshot of the metadata.
+//! FetchSnapshot, 0 to 1: returns a chunk of a metadata snapshot (KIP-630).
 
 use retrial_raft as raft;
 use retrial_raft::wire::to_fetch_snapshot_response;

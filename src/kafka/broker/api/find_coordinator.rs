@@ -1,7 +1,7 @@
 //! FindCoordinator, 0 to 6: which broker coordinates a group, a transactional id or a share partition.
 //!
 //! It is the leader of the key's partition of `__consumer_offsets`, `__transaction_state` or `__share_group_state`. The
-//! first request creates that topic. The answer is COORDINATOR_NOT_AVAILABLE until the topic exists.
+//! first request creates that topic. The response is COORDINATOR_NOT_AVAILABLE until the topic exists.
 
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 
@@ -10,9 +10,9 @@ use retrial_coordinator::SHARE_TOPIC;
 use crate::{api::prelude::*, share::coordinators::is_coordinator_key};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 6 };
-/// From here on a request asks for many at once.
+/// First version with several keys per request (KIP-699).
 const BATCHED_SINCE: i16 = 4;
-/// The kinds of keys that are served.
+/// The supported key types.
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
 const SHARE: i8 = 2;

@@ -1,4 +1,4 @@
-//! Heartbeat, 0 to 4: a member's sign of life.
+//! Heartbeat, 0 to 4: keeps a member's session in a classic group alive.
 
 use crate::api::prelude::*;
 

@@ -1,4 +1,5 @@
-//! IncrementalAlterConfigs, 0 to 1: single settings of topics, brokers and groups are set, unset, lengthened or shortened.
+//! IncrementalAlterConfigs, 0 to 1: sets, deletes, appends to or subtracts from individual settings of topics, brokers
+//! and groups.
 
 use kafka_protocol::messages::{
     incremental_alter_configs_request::AlterConfigsResource,

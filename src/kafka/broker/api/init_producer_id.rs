@@ -1,7 +1,7 @@
-//! InitProducerId, 0 to 5: an id for an idempotent producer, or for the next incarnation of a transactional one.
+//! InitProducerId, 0 to 5: allocates an id to an idempotent producer, or starts a new epoch of a transactional id.
 //!
-//! While no block of ids is at hand the answer is COORDINATOR_LOAD_IN_PROGRESS, as in Kafka, and the client asks again.
-//! The coordinator of the transactional id answers for transactional producers.
+//! While the broker has no block of producer ids it responds with COORDINATOR_LOAD_IN_PROGRESS, as Kafka does, and the
+//! client retries. Requests with a transactional id go to its transaction coordinator.
 
 use crate::api::prelude::*;
 

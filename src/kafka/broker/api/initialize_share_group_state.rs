@@ -1,4 +1,4 @@
-//! InitializeShareGroupState, 0: a group's coordinator begins the states of share partitions (KIP-932).
+//! InitializeShareGroupState, 0: a group's coordinator initialises the state of share partitions (KIP-932).
 
 use crate::api::{prelude::*, shares::answer_state};
 

@@ -1,4 +1,4 @@
-//! JoinGroup, 0 to 9: a member asks into a group and waits until the group is complete.
+//! JoinGroup, 0 to 9: a member joins a classic group. The response waits until the join phase of the rebalance ends.
 
 use retrial_coordinator::Request;
 

@@ -1,4 +1,4 @@
-//! LeaveGroup, 0 to 5: members go.
+//! LeaveGroup, 0 to 5: removes members from a classic group.
 
 use crate::api::prelude::*;
 

@@ -1,8 +1,7 @@
-//! ListConfigResources, 0 to 1: the names of what has settings.
+//! ListConfigResources, 0 to 1: lists the resources that have a configuration.
 //!
-//! Version 0 was ListClientMetricsResources, and asks for nothing else. There are no settings of client
-//! metrics here, so none are listed. Departure: neither are the brokers' loggers, whose
-//! levels cannot be asked for or changed.
+//! Version 0 was ListClientMetricsResources and lists only those, of which this broker has none. Departure from Kafka:
+//! broker loggers are not listed either, because their levels can be neither read nor changed.
 
 use kafka_protocol::messages::list_config_resources_response::ConfigResource;
 
@@ -10,7 +9,7 @@ use crate::api::config_resources::{BROKER, GROUP, TOPIC};
 use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 1 };
-/// From here on a request says which kinds it wants.
+/// First version in which a request selects resource types.
 const KINDS_SINCE: i16 = 1;
 
 /// `ConfigResource.Type`.

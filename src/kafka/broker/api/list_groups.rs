@@ -17,13 +17,13 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
     call.answer(&ListGroupsResponse::default().with_groups(groups.collect()))
 }
 
-/// Names of states and types are compared as Kafka does, in any case.
+/// States and types are compared case-insensitively, as in Kafka.
 fn is_wanted(request: &ListGroupsRequest, group: &ListedGroup) -> bool {
     among(&request.states_filter, &group.group_state)
         && among(&request.types_filter, &group.group_type)
 }
 
-/// An empty filter wants all.
+/// An empty filter matches everything.
 fn among(wanted: &[StrBytes], is: &str) -> bool {
     wanted.is_empty() || wanted.iter().any(|name| name.eq_ignore_ascii_case(is))
 }

@@ -1,4 +1,4 @@
-//! ListOffsets, 1 to 11: offsets by timestamp, and the two ends of a log.
+//! ListOffsets, 1 to 11: looks up offsets by timestamp, and the earliest and latest offsets of a log.
 
 use kafka_protocol::messages::{
     list_offsets_request::ListOffsetsPartition,
@@ -19,11 +19,11 @@ use crate::{
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 1, max: 11 };
 
-/// `ListOffsetsRequest`'s questions that are no timestamps.
+/// The special timestamps of `ListOffsetsRequest`.
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 const MAX_TIMESTAMP: i64 = -3;
-/// Tiered storage does not exist here, so all records are local, and none is tiered or waits for its upload.
+/// There is no tiered storage: all records are local, and none is tiered or pending upload.
 const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
@@ -52,7 +52,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     call.answer(&response)
 }
 
-/// The replicas that the client may ask, and the records that it may see.
+/// Which replicas may serve the request, and which records it may see.
 #[derive(Clone, Copy)]
 struct Asker {
     from: ReadFrom,
@@ -63,7 +63,7 @@ struct Asker {
 impl Asker {
     fn of(request: &ListOffsetsRequest) -> Self {
         match request.replica_id.0 {
-            // A tool that looks into any replica.
+            // A debugging tool may query any replica.
             DEBUGGING => Asker { from: ReadFrom::AnyReplica, isolation: None },
             0.. => Asker { from: ReadFrom::Leader, isolation: None },
             _ => {
@@ -85,7 +85,7 @@ async fn answer(
         Looked::Answer(found) => return Ok(found),
         Looked::ByTime(bound, wanted) => (bound, wanted),
     };
-    // To find a record in its batch may take long, so nobody waits for it who uses the log.
+    // Searching a batch can be slow, so it runs as a separate computation, without the log's lock.
     let mut from = Offset(0);
     loop {
         let batch = partition.log().find_by_time(wanted, from);
@@ -102,10 +102,10 @@ fn unreadable(_: LogError) -> ResponseError {
     ResponseError::KafkaStorageError
 }
 
-/// The result of a look at the log.
+/// The result of the part of a lookup that runs under the partition's lock.
 enum Looked {
     Answer(Option<FoundOffset>),
-    /// The record must be looked for by its timestamp.
+    /// The log must be searched by timestamp.
     ByTime(OffsetBound, WantedTime),
 }
 
@@ -134,7 +134,7 @@ fn look(
     })
 }
 
-/// Hides records that are not committed. A new leader may not know yet whether they are.
+/// Hides a record at or above the fetchable bound. Fails if a new leader cannot yet know whether it is committed.
 fn within(
     bound: OffsetBound,
     found: Option<FoundOffset>,
@@ -145,7 +145,7 @@ fn within(
     }
 }
 
-/// Refuses the questions that came with later versions.
+/// Rejects special timestamps that this request version lacks.
 fn check_question(timestamp: i64, version: i16) -> Result<(), ResponseError> {
     let since = match timestamp {
         MAX_TIMESTAMP => 7,
@@ -157,7 +157,7 @@ fn check_question(timestamp: i64, version: i16) -> Result<(), ResponseError> {
     if version < since { Err(ResponseError::UnsupportedVersion) } else { Ok(()) }
 }
 
-/// OFFSET_NOT_AVAILABLE came with version 5 (KIP-207).
+/// Downgrades OFFSET_NOT_AVAILABLE, which was added in version 5 (KIP-207).
 fn in_version(code: ResponseError, version: i16) -> ResponseError {
     match code {
         ResponseError::OffsetNotAvailable if version < 5 => ResponseError::LeaderNotAvailable,
@@ -165,7 +165,7 @@ fn in_version(code: ResponseError, version: i16) -> ResponseError {
     }
 }
 
-/// Version 4 brought the epoch; a version without it has no place for one.
+/// Builds a partition's result. The leader epoch was added in version 4 and must stay unset before.
 fn describe(
     version: i16,
     ask: &ListOffsetsPartition,

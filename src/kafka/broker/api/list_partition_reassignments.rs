@@ -1,4 +1,4 @@
-//! ListPartitionReassignments, 0: which partitions are moving.
+//! ListPartitionReassignments, 0: lists the reassignments in progress.
 
 use crate::api::prelude::*;
 

@@ -1,5 +1,5 @@
-//! ListTransactions, 0 to 2: the transactional ids that this broker coordinates, all or by state, producer, duration
-//! and name.
+//! ListTransactions, 0 to 2: lists the transactional ids that this broker coordinates, optionally filtered by state,
+//! producer id, duration and id pattern.
 
 use retrial_coordinator::transaction::TransactionFilter;
 

@@ -1,7 +1,8 @@
-//! Metadata, 0 to 13: brokers, topics, leaders. A request for a topic may create it.
+//! Metadata, 0 to 13: describes brokers, topics and partition leaders, and may auto-create a requested topic.
 //!
-//! Departure: while all brokers are fenced, the connections of clients are closed, where Kafka may answer without
-//! brokers. Java's client ignores such an answer, but librdkafka forgets its brokers and never connects again.
+//! Departure from Kafka: while all brokers are fenced the client's connection is closed, whereas Kafka may respond with
+//! an empty broker list. The Java client ignores such a response, but librdkafka forgets its brokers and never
+//! reconnects.
 
 use indexmap::IndexSet;
 use kafka_protocol::messages::{
@@ -13,10 +14,10 @@ use retrial_metadata::BrokerRegistration;
 use crate::api::{call::Sender, operations, prelude::*};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 13 };
-/// Before it, an empty list of topics means all and creation is always allowed.
+/// Before this version an empty topic list, rather than null, selects all topics.
 const NULL_MEANS_ALL_SINCE: i16 = 1;
 const CREATION_FLAG_SINCE: i16 = 4;
-/// From 10 on there is room for topic ids in a request, and from here on they may be used (KIP-516).
+/// Requests have a topic id field from version 10 on, but may use it only from this version on (KIP-516).
 const TOPIC_IDS_SINCE: i16 = 12;
 
 pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
@@ -70,7 +71,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
     call.answer(&response)
 }
 
-/// `MetadataRequest.getErrorResponse`: there is no place for an error but the topics.
+/// `MetadataRequest.getErrorResponse`: the error is reported for each topic.
 fn refuse(topics: &[MetadataRequestTopic]) -> MetadataResponse {
     let refused = topics.iter().map(|topic| {
         let name = topic.name.clone().unwrap_or_default();
@@ -93,7 +94,7 @@ fn endpoint(broker: &BrokerRegistration) -> MetadataResponseBroker {
         .with_rack(broker.rack.clone().map(StrBytes::from_string))
 }
 
-/// The places of answers in a response, in the order in which Kafka puts them together.
+/// The categories of topics in a response, in the order in which Kafka concatenates them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Place {
     UnknownId,
@@ -110,7 +111,8 @@ fn failure(code: ResponseError, name: Option<&WireTopicName>, id: Uuid) -> Metad
         .with_topic_id(id)
 }
 
-/// Answers for the topics that are named by their ids. If any is, Kafka reads no names: Java's client sends empty ones.
+/// Describes the topics that are requested by id. If there are any, Kafka ignores all names: the Java client sends
+/// empty ones.
 fn by_id(
     services: &Services,
     call: &Call<'_>,
@@ -155,7 +157,7 @@ fn by_name(
         }
         services.forwarding.create_on_demand(name, &services.config.broker);
     }
-    // Also for a topic on order: the client asks again, as with Kafka's AutoTopicCreationManager.
+    // Also while creation is pending: the client retries, as with Kafka's AutoTopicCreationManager.
     (Place::Missing, missing(ResponseError::UnknownTopicOrPartition))
 }
 

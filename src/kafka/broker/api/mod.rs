@@ -1,4 +1,4 @@
-//! One file per API: what it reads, what it decides, what it answers, and in which versions.
+//! The request handlers, one module per Kafka API. Each has `VERSIONS` and `handle`, and a row in `table`.
 
 pub(crate) mod add_offsets_to_txn;
 pub(crate) mod add_partitions_to_txn;

@@ -1,4 +1,4 @@
-//! Requests between nodes, as the quorum and the active controller answer them.
+//! Helpers for inter-node requests, which the quorum and the active controller serve.
 
 use std::fmt::Debug;
 
@@ -9,7 +9,7 @@ use retrial_raft::{Request, Response, wire::Unfit};
 use crate::api::prelude::*;
 use crate::quorum::handle::{NotController, Quorum};
 
-/// Gives a message to this node's replica of the metadata log. Refuses at once what is not about that log.
+/// Passes a request to this node's replica of the metadata log. A request for any other partition is rejected at once.
 pub(crate) async fn ask_replica<W, R>(
     quorum: &Quorum,
     request: W,
@@ -24,8 +24,8 @@ where
     }
 }
 
-/// Answers another node's request to the controller. If this node is not the active controller the answer says so,
-/// since each of these answers has a place for that.
+/// Passes another node's request to the controller. If this node is not the active controller it responds with
+/// NOT_CONTROLLER, since all of these responses have a top-level error code.
 pub(crate) async fn ask_controller<R>(
     quorum: &Quorum,
     call: &Call<'_>,

@@ -1,4 +1,4 @@
-//! OffsetCommit, 2 to 10: a group's offsets, for the partitions that exist.
+//! OffsetCommit, 2 to 10: commits a group's offsets. Partitions that do not exist are rejected.
 
 use kafka_protocol::messages::{
     offset_commit_request::OffsetCommitRequestTopic,
@@ -10,7 +10,7 @@ use crate::api::{prelude::*, services::name_by_id};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 2, max: 10 };
 
-/// From here on a request has topics by their ids, and not by their names.
+/// First version that identifies topics by id.
 const TOPIC_IDS_SINCE: i16 = 10;
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
@@ -48,7 +48,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     call.answer(&response)
 }
 
-/// Takes out what does not exist.
+/// Removes and returns the partitions that do not exist.
 fn take_unknown(
     image: &Image,
     topics: &mut Vec<OffsetCommitRequestTopic>,
@@ -69,7 +69,7 @@ fn take_unknown(
     unknown
 }
 
-/// The same error for every partition.
+/// Builds a response with the same error for every partition.
 fn refuse(topics: Vec<OffsetCommitRequestTopic>, code: ResponseError) -> OffsetCommitResponse {
     let refused = OffsetCommitResponsePartition::default().with_error_code(code.code());
     let topics = topics.into_iter().map(|topic| {

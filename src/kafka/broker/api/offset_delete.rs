@@ -1,4 +1,4 @@
-//! OffsetDelete, 0: a group forgets offsets of topics that its members do not read.
+//! OffsetDelete, 0: deletes a group's committed offsets for topics to which it is not subscribed.
 
 use kafka_protocol::messages::{
     offset_delete_request::OffsetDeleteRequestTopic,
@@ -22,7 +22,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
         Some(GroupResponse::OffsetDelete(response)) => response,
         _ => OffsetDeleteResponse::default().with_error_code(ResponseError::NotCoordinator.code()),
     };
-    // An error of the whole request leaves no room for those of partitions.
+    // A response with a top-level error has no per-partition results.
     if response.error_code == 0 {
         for topic in refused {
             merge(&mut response, topic);
@@ -31,7 +31,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     call.answer(&response)
 }
 
-/// Takes out what does not exist, and what the client may not read.
+/// Removes the partitions that do not exist or that the client may not read, and returns their results.
 fn take_refused(
     image: &Image,
     call: &Call<'_>,

@@ -1,6 +1,6 @@
-//! OffsetFetch, 1 to 10: what groups have committed; several groups at once from version 8 on.
+//! OffsetFetch, 1 to 10: returns the committed offsets of a group, or of several groups from version 8 on.
 //!
-//! A group that is not known has committed nothing, which is no error: offset -1.
+//! An unknown group is not an error: its offsets are -1.
 
 use kafka_protocol::messages::{
     offset_fetch_request::{
@@ -17,11 +17,11 @@ use retrial_protocol::later_versions::topic_id;
 use crate::api::{prelude::*, services::name_by_id};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 1, max: 10 };
-/// From here on a request asks for many groups.
+/// First version with several groups per request.
 const BATCHED_SINCE: i16 = 8;
-/// From here on a request has topics by their ids, and not by their names.
+/// First version that identifies topics by id.
 const TOPIC_IDS_SINCE: i16 = 10;
-/// From here on an error concerns the group and not each of its partitions.
+/// First version with a group-level error code; earlier ones repeat the error for each partition.
 const GROUP_ERROR_SINCE: i16 = 2;
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
@@ -89,7 +89,7 @@ async fn fetch(
     response
 }
 
-/// Sets the names of topics that a request has by their ids. Takes out the unknown ones, and returns their answers.
+/// Resolves topic ids to names. Removes the unknown topics and returns their results.
 fn take_unknown(
     image: &Image,
     topics: &mut Vec<OffsetFetchRequestTopics>,
@@ -116,7 +116,7 @@ fn refused(index: i32, code: ResponseError) -> OffsetFetchResponsePartitions {
         .with_error_code(code.code())
 }
 
-/// A topic as versions before 8 lay it out.
+/// Converts a topic's result to the layout of versions before 8.
 fn single(topic: OffsetFetchResponseTopics) -> OffsetFetchResponseTopic {
     let partitions = topic.partitions.into_iter().map(|partition| {
         OffsetFetchResponsePartition::default()
@@ -137,7 +137,7 @@ fn failed(topic: &OffsetFetchRequestTopics, code: i16) -> OffsetFetchResponseTop
     OffsetFetchResponseTopic::default().with_name(topic.name.clone()).with_partitions(partitions)
 }
 
-/// Returns a topic as a request for several groups has it.
+/// Converts a requested topic to the layout of version 8 and later.
 fn batched(topic: OffsetFetchRequestTopic) -> OffsetFetchRequestTopics {
     OffsetFetchRequestTopics::default()
         .with_name(topic.name)

@@ -1,6 +1,6 @@
-//! OffsetForLeaderEpoch, 2 to 4: where a leader epoch ended in the log (KIP-320).
+//! OffsetForLeaderEpoch, 2 to 4: returns the end offset of a leader epoch (KIP-320).
 //!
-//! A consumer asks it after a change of leader, to learn whether what it read is still there.
+//! A consumer sends it after a leader change to detect log truncation.
 
 use kafka_protocol::messages::{
     offset_for_leader_epoch_request::OffsetForLeaderPartition,
@@ -18,7 +18,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
     for topic in request.topics {
         let mut answered = OffsetForLeaderTopicResult::default().with_topic(topic.topic.clone());
         for ask in &topic.partitions {
-            // Both numbers are -1 where the log does not know the epoch, which is no error.
+            // An epoch that the log does not know is not an error: epoch and offset are both -1.
             let unknown = EpochEndOffset::default()
                 .with_partition(ask.partition)
                 .with_leader_epoch(-1)

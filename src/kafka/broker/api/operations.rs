@@ -1,7 +1,7 @@
-//! The operations that a client may perform, as Kafka's bit fields.
+//! The `authorized_operations` bit fields of responses (KIP-430).
 //!
-//! Without an authorizer every client may do everything that makes sense for a kind of resource
-//! (`AclEntry.supportedOperations`). Bits are `AclOperation`'s codes.
+//! Bit positions are the codes of `AclOperation`. Without an authorizer a client has every operation that applies to
+//! the resource type (`AclEntry.supportedOperations`).
 
 use crate::api::prelude::*;
 
@@ -16,7 +16,7 @@ const DESCRIBE_CONFIGS: i32 = 1 << 10;
 const ALTER_CONFIGS: i32 = 1 << 11;
 const IDEMPOTENT_WRITE: i32 = 1 << 12;
 
-/// The default of every schema, for a client that did not ask.
+/// The schemas' default value, for a client that did not request the field.
 pub(crate) const NOT_ASKED: i32 = i32::MIN;
 
 const ON_CLUSTER: i32 = CREATE
@@ -32,7 +32,7 @@ const ON_TOPIC: i32 =
 
 const ON_GROUP: i32 = READ | DELETE | DESCRIBE | DESCRIBE_CONFIGS | ALTER_CONFIGS;
 
-/// Returns nothing to a client that may not describe the cluster.
+/// Returns no operations if the client may not describe the cluster.
 pub(crate) fn on_cluster(call: &Call<'_>) -> i32 {
     match call.check(Operation::Describe, Resource::Cluster) {
         Ok(()) => call.access.operations(ON_CLUSTER, Resource::Cluster),

@@ -1,11 +1,10 @@
-//! Produce, 3 to 13: appends each partition's batch and answers as `acks` asks.
+//! Produce, 3 to 13: appends one batch per partition and responds according to `acks`.
 //!
-//! `acks=all` waits until the high watermark has passed the batches. If the leader alone is in sync that is so at once.
-//! With `acks=0` there is no answer, and an error closes the connection, as in Kafka, so that the client looks for the
-//! leader again.
+//! `acks=all` waits until the high watermark has passed the batches, which is immediate if the ISR is only the leader.
+//! `acks=0` has no response; as in Kafka an error closes the connection, so that the client refreshes its metadata.
 //!
-//! Before the first batch of a transaction in a partition, the transaction coordinator must confirm that the partition is
-//! part of it. From version 12 on this request adds it (KIP-890).
+//! Before a transaction's first batch in a partition, the transaction coordinator must verify that the partition is
+//! part of the transaction. From version 12 on this request adds the partition implicitly (KIP-890).
 
 use kafka_protocol::messages::{
     produce_request::PartitionProduceData,
@@ -30,19 +29,19 @@ use crate::{
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 3, max: 13 };
 
-/// From here on an answer has the present leader (KIP-951).
+/// First version with leader hints in the response (KIP-951).
 const LEADERS_SINCE: i16 = 10;
-/// From here on topics are named by id.
+/// First version that identifies topics by id.
 const TOPIC_IDS_SINCE: i16 = 13;
 
-/// The bytes of one request that are appended before other requests have their turn.
+/// A request yields to other tasks after appending this many bytes.
 const TURN_BYTES: usize = 1 << 20;
 
-/// A batch that waits for its replication.
+/// An appended batch that is waiting to be replicated.
 struct Replicating {
     partition: Arc<Partition>,
     written: Written,
-    /// The indexes of its topic in the response, and of its partition there.
+    /// The position of its result in the response: topic index and partition index.
     place: (usize, usize),
 }
 
@@ -127,7 +126,7 @@ async fn verify(
         for data in &topic.partition_data {
             let header = data.records.as_ref().and_then(|batch| BatchHeader::parse(batch).ok());
             has_transactional |= header.as_ref().is_some_and(|it| it.attributes.is_transactional());
-            // The log refuses a batch without a sequence.
+            // The log rejects a transactional batch without a sequence number, so it needs no verification.
             let Some(header) = header.filter(|header| {
                 header.attributes.is_transactional()
                     && header.has_producer_id()
@@ -159,7 +158,7 @@ async fn verify(
     let deadline = services.context.now() + settings.add_partitions_timeout;
     loop {
         let verified = services.verification.verify(id, producer, &partitions, client).await;
-        // The last transaction of the producer is about to end.
+        // The producer's previous transaction is still completing.
         let is_early = client == Client::AddsPartitions
             && verified.values().any(|one| *one == Err(ResponseError::ConcurrentTransactions));
         if !is_early || services.context.now() >= deadline {
@@ -194,7 +193,7 @@ impl VerifiedBatches {
             | ResponseError::NotCoordinator => true,
             _ => false,
         };
-        // Older producers repeat a batch after this error, and not after those of coordinators.
+        // Older producers retry on NOT_ENOUGH_REPLICAS, but not on coordinator errors.
         let told = if is_unknown { ResponseError::NotEnoughReplicas } else { error };
         Err((told, format!("the transaction may not write to the partition: {error}")))
     }
@@ -240,7 +239,7 @@ async fn append(
     let partition = services.find_partition(topic, index).map_err(|it| refusal(index, it, None))?;
     match partition.append(&data.records.unwrap_or_default(), origin, acks).await {
         Ok(written) => Ok((partition, written)),
-        // The topic was deleted while the request was on its way.
+        // The topic was deleted while the request was in progress.
         Err(_) if partition.is_retired() => {
             Err(refusal(index, ResponseError::UnknownTopicOrPartition, None))
         }
@@ -250,7 +249,7 @@ async fn append(
     }
 }
 
-/// Names the records for which the whole batch was refused.
+/// Lists the records that caused the batch to be rejected (KIP-467).
 fn record_errors(error: &WriteError) -> Vec<BatchIndexAndErrorMessage> {
     let WriteError::Append(AppendError::RefusedRecords { records, .. }) = error else {
         return Vec::new();

@@ -1,4 +1,4 @@
-//! ReadShareGroupStateSummary, 0 to 1: a group's coordinator reads how far its share partitions are (KIP-932).
+//! ReadShareGroupStateSummary, 0 to 1: a group's coordinator reads the start offsets of its share partitions (KIP-932).
 
 use crate::api::{prelude::*, shares::answer_state};
 

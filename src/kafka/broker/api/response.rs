@@ -1,7 +1,7 @@
-//! An answer on its way to its client: a frame, and records that are read from their files while it is sent.
+//! A response being sent: an encoded frame, plus records that are read from the segment files on demand.
 //!
-//! So an answer takes little memory, even if it has many records or its client reads slowly. Many records go from the
-//! page cache to the socket without a copy, as with Kafka (`FileChannel.transferTo`).
+//! A response therefore needs little memory, however large it is and however slowly the client reads. Large runs of
+//! records go from the page cache to the socket with zero copy, as in Kafka (`FileChannel.transferTo`).
 
 use std::task::{Context, Poll, ready};
 
@@ -9,16 +9,16 @@ use bytes::Buf;
 
 use crate::prelude::*;
 
-/// The bytes that are read and sent at once: large enough that calls cost little, small enough for a cache.
+/// Bytes read and sent at a time: enough to amortise the system calls, few enough to stay in the CPU cache.
 const CHUNK_BYTES: usize = 64 * 1024;
 
 /// An encoded response, in the parts in which it is sent.
 #[derive(Default)]
 pub struct Response {
     parts: VecDeque<Part>,
-    /// Bytes in all parts.
+    /// Unsent bytes in all parts.
     remaining: usize,
-    /// How long the client is not read afterwards, because it is over a quota.
+    /// How long to mute the connection after sending, because the client exceeded a quota.
     pub pause: Duration,
 }
 
@@ -36,7 +36,7 @@ impl From<BytesMut> for Response {
 }
 
 impl Response {
-    /// Puts records into their places in a frame.
+    /// Splices each slice of `records` into `frame` at the corresponding byte position of `places`.
     pub(crate) fn around(
         frame: BytesMut,
         places: Vec<usize>,
@@ -55,7 +55,7 @@ impl Response {
         Response { parts, remaining, pause: Duration::ZERO }
     }
 
-    /// Returns the whole answer, for a caller within this node.
+    /// Reads the whole response into memory, for a caller within this node.
     pub(crate) fn into_bytes(mut self) -> io::Result<Bytes> {
         let mut all = self.next_chunk()?;
         while self.remaining > 0 {
@@ -64,7 +64,7 @@ impl Response {
         Ok(all)
     }
 
-    /// True if enough records are next for it to matter whether they are copied.
+    /// True if the next part is a run of records large enough for zero copy to pay off.
     pub(crate) fn is_at_many_records(&self) -> bool {
         let next = self.parts.front();
         next.is_some_and(|part| {
@@ -72,7 +72,7 @@ impl Response {
         })
     }
 
-    /// Sends some of the records that are next without a copy. False if only a copy can be sent.
+    /// Sends some of the next records with zero copy. Returns false if that is not supported.
     pub(crate) fn poll_send_records(
         &mut self,
         context: &mut Context<'_>,
@@ -93,10 +93,10 @@ impl Response {
         Poll::Ready(Ok(true))
     }
 
-    /// Returns the next bytes to send; none at the end.
+    /// Returns the next bytes to send; empty at the end.
     pub(crate) fn next_chunk(&mut self) -> io::Result<Bytes> {
         if let (1, Some(Part::Bytes(frame))) = (self.parts.len(), self.parts.front_mut()) {
-            // Most answers are one frame, which needs no copy.
+            // Most responses are a single frame, which needs no copy.
             self.remaining = 0;
             return Ok(std::mem::take(frame));
         }
@@ -122,7 +122,7 @@ impl Part {
         }
     }
 
-    /// Moves as many bytes as there is room for.
+    /// Moves as many bytes as fit into the buffer, and returns their number.
     fn take_into(&mut self, room: &mut [u8]) -> io::Result<usize> {
         let count = self.remaining().min(room.len());
         let room = &mut room[..count];
@@ -165,7 +165,7 @@ mod tests {
         }
     }
 
-    /// Sizes about the border of a chunk, and small ones.
+    /// Small sizes, and sizes around a chunk boundary.
     fn size() -> impl Strategy<Value = usize> {
         prop_oneof![1..300_usize, CHUNK_BYTES - 3..CHUNK_BYTES + 3, Just(2 * CHUNK_BYTES)]
     }

@@ -1,5 +1,5 @@
-//! SaslAuthenticate, 0 to 2: too late. Clients prove who they are before their first request
-//! (`server/authentication.rs`).
+//! SaslAuthenticate, 0 to 2: always fails here with ILLEGAL_SASL_STATE. Authentication happens before a connection's
+//! requests are dispatched (`server/authentication.rs`).
 
 use crate::api::prelude::*;
 

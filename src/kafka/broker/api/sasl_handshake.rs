@@ -1,5 +1,5 @@
-//! SaslHandshake, 0 to 1: too late. Clients choose their mechanism before their first request
-//! (`server/authentication.rs`).
+//! SaslHandshake, 0 to 1: always fails here with ILLEGAL_SASL_STATE. The handshake happens before a connection's
+//! requests are dispatched (`server/authentication.rs`).
 
 use crate::api::prelude::*;
 

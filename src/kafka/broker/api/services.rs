@@ -1,4 +1,4 @@
-//! The parts of the node that a request may use. Only the handlers see all of them.
+//! The node's components that request handlers use. Only handlers depend on all of them.
 
 use std::ops::Deref;
 
@@ -20,7 +20,7 @@ use crate::{
     transactions::{coordinators::Transactions, verification::Verification},
 };
 
-/// The parts of a node that handlers use.
+/// The components that are available to every handler.
 pub struct Services {
     pub context: Context,
     /// `None` if clients connect without TLS.
@@ -35,16 +35,16 @@ pub struct Services {
     pub quorum: Quorum,
     pub forwarding: Arc<Forwarding>,
     pub quotas: Arc<ClientQuotas>,
-    /// The APIs that ApiVersions offers.
+    /// The APIs that ApiVersions advertises.
     pub offered: Vec<ApiVersion>,
     pub answer_forwarded: AnswerForwarded,
 }
 
-/// Answers a request from an Envelope, which another broker has forwarded to the active controller.
+/// Dispatches the request inside an Envelope, which another broker has forwarded to the active controller.
 pub(crate) type AnswerForwarded =
     for<'a> fn(&'a Services, &'a Client, Bytes) -> BoxFuture<'a, Answer>;
 
-/// So `services.config` and `services.metadata` are those of the context.
+/// Lets handlers write `services.config` and `services.metadata`.
 impl Deref for Services {
     type Target = Context;
 
@@ -63,7 +63,7 @@ impl Services {
         }
     }
 
-    /// Returns the rights of a client. They change with the metadata.
+    /// Returns the authorization context of a client, based on the ACLs in the current metadata image.
     pub fn access_of<'a>(&'a self, client: &'a Client) -> Access<'a> {
         let authorizer = self.config.security.as_ref().and_then(|it| it.authorizer.as_ref());
         match (authorizer, &client.requester) {
@@ -74,19 +74,20 @@ impl Services {
         }
     }
 
-    /// Returns what counts a request's use of its client's quotas. `None` for nodes, and if no client has a quota.
+    /// Returns the meter that charges a request to its client's quotas. `None` for inter-node requests, and if no
+    /// client quota is configured.
     pub fn meter(&self, client: &Client, client_id: Option<&StrBytes>) -> Option<Arc<Meter>> {
         let who = client.requester.as_ref().filter(|_| self.quotas.is_set())?;
         Some(Arc::new(Meter::new(&self.quotas, &self.context, &who.principal, client_id)))
     }
 
-    /// Returns the error of requests about ACLs on a broker that has none.
+    /// Fails with SECURITY_DISABLED if the broker has no authorizer.
     pub fn check_authorizer(&self) -> Result<(), ResponseError> {
         let authorizer = self.config.security.as_ref().and_then(|it| it.authorizer.as_ref());
         authorizer.map(|_| ()).ok_or(ResponseError::SecurityDisabled)
     }
 
-    /// Returns the partition for an operation on its topic, if the client may perform it.
+    /// Authorizes an operation on the topic, then looks up the partition.
     pub fn partition_for(
         &self,
         call: &Call<'_>,
@@ -98,7 +99,7 @@ impl Services {
         self.find_partition(topic, partition)
     }
 
-    /// Returns the partition. If this broker has no replica of it, the error tells clients why.
+    /// Looks up the local replica. Fails with NOT_LEADER_OR_FOLLOWER or UNKNOWN_TOPIC_OR_PARTITION.
     pub fn find_partition(
         &self,
         topic: &str,
@@ -108,10 +109,11 @@ impl Services {
         found.ok_or_else(|| missing(&self.metadata.applied_image(), topic, partition))
     }
 
-    /// Returns the broker that clients shall ask what only the controller decides: the active controller or, if clients
-    /// do not know it as a broker, another one, which forwards such requests.
+    /// Returns the controller id to report to clients: the active controller if it is an unfenced broker, otherwise
+    /// another broker, which forwards admin requests.
     ///
-    /// `image` is the one from which the response lists the brokers. librdkafka would wait for one that is not listed.
+    /// `image` must be the one from which the response lists its brokers: librdkafka would wait for an unlisted
+    /// controller.
     pub fn controller_for_clients(&self, image: &Image) -> BrokerId {
         let others = image.brokers().map(|broker| broker.id);
         let mut all = self.quorum.leader().into_iter().chain([self.config.broker_id]).chain(others);
@@ -120,14 +122,14 @@ impl Services {
     }
 }
 
-/// Sets the name of a topic that a request has by its id. That of an unknown topic stays empty.
+/// Resolves a topic id to its name. Leaves `name` unchanged (empty) if the id is unknown.
 pub(crate) fn name_by_id(image: &Image, id: Uuid, name: &mut WireTopicName) {
     if let Some(topic) = image.topic_by_id(id) {
         *name = WireTopicName(text(topic.name.as_str()));
     }
 }
 
-/// Returns the error for a partition that this broker has no replica of: another broker leads it, or there is none.
+/// Returns the error for a partition without a local replica, depending on whether the partition exists.
 pub(crate) fn missing(image: &Image, topic: &str, partition: i32) -> ResponseError {
     let known = image.topic(topic).is_some_and(|topic| topic.partitions.contains_key(&partition));
     if known { ResponseError::NotLeaderOrFollower } else { ResponseError::UnknownTopicOrPartition }

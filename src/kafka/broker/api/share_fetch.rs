@@ -1,6 +1,6 @@
-//! ShareFetch, 1 to 2: a member of a share group acknowledges records, and gets the next ones with a lock (KIP-932).
+//! ShareFetch, 1 to 2: a member of a share group acknowledges records and acquires the next ones (KIP-932).
 //!
-//! The request waits until the member gets any record: `MinBytes` has no effect.
+//! The request completes as soon as any record is acquired: `MinBytes` has no effect.
 
 use kafka_protocol::messages::share_fetch_response::{
     AcquiredRecords, PartitionData, ShareFetchableTopicResponse,
@@ -41,7 +41,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
         Err(refusal) => (response.error_code, response.error_message) = fields(&refusal),
     }
     if response.error_code == ResponseError::ShareSessionLimitReached.code() {
-        // The member would ask again at once.
+        // Delay the error, or the member would retry in a tight loop.
         tokio::select! {
             biased;
             () = services.shutdown.wait() => {}
@@ -94,7 +94,7 @@ async fn fetch(
     Ok(respond(services, answers).with_acquisition_lock_timeout_ms(lock.as_millis() as i32))
 }
 
-/// Returns the partitions to fetch. Each request begins with another one, so that all get their turn.
+/// Updates the share session and returns the partitions to fetch, rotated by the epoch so that none starves.
 fn update_session(
     services: &Services,
     call: &Call<'_>,
@@ -113,7 +113,7 @@ fn update_session(
         }
     }
     let mut places: Vec<Place> = own.iter().copied().collect();
-    // A partition that does not exist gets its error once, and takes no memory.
+    // Report a nonexistent partition once, and drop it so that the session cannot grow without bound.
     let image = services.metadata.applied_image();
     own.retain(|(id, index)| {
         image.topic_by_id(*id).is_some_and(|it| it.partitions.contains_key(index))
@@ -123,7 +123,7 @@ fn update_session(
     Ok(places)
 }
 
-/// Returns the partitions that have records for the member, or an error.
+/// Waits until at least one partition yields records or an error, and returns those partitions.
 async fn wait_for_records(
     services: &Services,
     call: &Call<'_>,
@@ -155,7 +155,7 @@ async fn wait_for_records(
     found
 }
 
-/// Gives the member what the partitions have. Returns true if there is something to tell.
+/// Acquires the available records for the member. Returns true if there are records or errors to report.
 fn look(
     open: &[(Place, Arc<Led>)],
     holder: &Holder,
@@ -175,7 +175,7 @@ fn look(
                 budget.min_one = MinOneMessage::No;
                 found.insert(*place, Ok(taken));
             }
-            // The state could not be loaded yet, and the next request tries again.
+            // The share partition's state is not loaded yet; the next request tries again.
             Ok(_)
             | Err(ResponseError::CoordinatorNotAvailable | ResponseError::OffsetNotAvailable) => {}
             Err(error) => drop(found.insert(*place, Err(error))),

@@ -1,4 +1,4 @@
-//! ShareGroupHeartbeat, 1: members of a share group join, stay and leave (KIP-932).
+//! ShareGroupHeartbeat, 1: a member joins, stays in or leaves a share group (KIP-932).
 
 use retrial_coordinator::group::{consumer::Refusal, share::ShareRequest};
 
@@ -28,7 +28,7 @@ async fn beat(
     let mut answer = group.ask(call.caller(), ShareRequest::Heartbeat(body)).await?;
     let response = std::mem::take(&mut answer.heartbeat);
     if !answer.partitions.is_empty() {
-        // The members get these partitions with later heartbeats, which also repeat what has failed.
+        // Members receive these partitions in later heartbeats, which also retry a failed initialisation.
         let errand = async move { drop(group.initialize(&answer, &BTreeMap::new()).await) };
         services.shares.errands.push(errand);
     }

@@ -1,4 +1,4 @@
-//! The steps that the handlers for share groups have in common.
+//! Helpers shared by the share group handlers.
 
 use kafka_protocol::protocol::HeaderVersion;
 use retrial_coordinator::{
@@ -13,7 +13,7 @@ use crate::{
     share::{groups::ShareGroup, messages::StateRequest, sessions::SessionKey},
 };
 
-/// A partition by its topic's id.
+/// A topic id and a partition index.
 pub(crate) type Place = (Uuid, i32);
 
 /// Returns the acknowledgements in the topics of a ShareFetch or ShareAcknowledge, by partition.
@@ -81,7 +81,7 @@ pub(crate) fn partition(
     services.partition_for(call, Operation::Read, topic.name.as_str(), index)
 }
 
-/// Takes a member's acknowledgements, and returns the result for each partition once they are stored.
+/// Applies a member's acknowledgements, and returns each partition's result once it is persisted.
 pub(crate) async fn acknowledge(
     services: &Services,
     call: &Call<'_>,
@@ -109,12 +109,12 @@ pub(crate) fn leader(
     leaders.tell(&name, index).map(|(leader, epoch)| (leader.0, epoch.0))
 }
 
-/// Answers a request of another broker to the share coordinators of this one.
+/// Handles another broker's request to this broker's share coordinators.
 pub(crate) async fn answer_state<R: StateRequest<Response: HeaderVersion>>(
     services: &Services,
     call: &Call<'_>,
 ) -> Answer {
-    // A partition that is named twice gets one answer.
+    // A partition that is listed twice gets one result.
     let by_key: BTreeMap<_, _> = call.request::<R>()?.operations().into_iter().collect();
     let operations: Vec<_> =
         by_key.into_iter().filter(|(key, _)| !key.group.as_str().is_empty()).collect();

@@ -1,10 +1,10 @@
-//! SyncGroup, 0 to 5: the leader brings the assignment, everybody waits for their share.
+//! SyncGroup, 0 to 5: the group leader submits the assignment, and each member waits for its own part.
 
 use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 5 };
 
-/// From here on a request must have the type and the name of the protocol (KIP-559).
+/// First version in which the protocol type and name are mandatory (KIP-559).
 const PROTOCOL_SINCE: i16 = 5;
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {

@@ -1,6 +1,6 @@
-//! The table of all APIs that a node serves. Requests are dispatched by it, and ApiVersions is answered from it.
+//! The table of all APIs that a node serves. It drives both request dispatch and the ApiVersions response.
 //!
-//! A new API is a file in this folder and a row here.
+//! To add an API, add a module in this directory and a row here.
 
 use std::sync::LazyLock;
 
@@ -20,23 +20,22 @@ use crate::{config::NodeConfig, prelude::*};
 pub struct Api {
     pub key: ApiKey,
     pub listener: Listener,
-    /// The versions that the handler reads.
+    /// The versions that the handler accepts.
     pub served: VersionRange,
-    /// The lowest version in ApiVersions. It differs from `served` for Produce alone. Kafka 4.x offers version 0 though
-    /// it reads 3 and up, because librdkafka up to 2.10 sends uncompressed batches to a broker that offers none below
-    /// 3.
+    /// The lowest version in ApiVersions. It differs from `served` only for Produce: Kafka 4.x advertises version 0
+    /// although it accepts only 3 and later, because librdkafka up to 2.10 disables compression otherwise.
     pub advertised_min: i16,
     handler: Handler,
 }
 
-/// The users of an API: the `listeners` of Kafka's messages.
+/// Who may use an API; corresponds to `listeners` in Kafka's message schemas.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Listener {
-    /// Clients may use the API, and so may nodes.
+    /// Clients and other nodes.
     Clients,
-    /// Clients, but only the active controller decides. Another broker forwards the request to it.
+    /// Clients, but only the active controller handles it. Other brokers forward the request.
     Controller,
-    /// Other nodes. Clients do not see the API, and it is served before the broker is open to them.
+    /// Other nodes only. A broker does not advertise the API, and serves it even before it accepts client requests.
     Nodes,
 }
 
@@ -46,14 +45,14 @@ enum Handler {
     Waits(for<'a> fn(&'a Services, &'a Call<'a>) -> BoxFuture<'a, Answer>),
 }
 
-/// The versions and the handler of an API that is answered at once.
+/// The versions and the handler of an API with a synchronous handler.
 macro_rules! at_once {
     ($api:ident) => {
         ($api::VERSIONS, Handler::AtOnce($api::handle))
     };
 }
 
-/// The versions and the handler of an API whose answer may have to wait.
+/// The versions and the handler of an API with an asynchronous handler.
 macro_rules! waits {
     ($api:ident) => {
         ($api::VERSIONS, Handler::Waits(|services, call| Box::pin($api::handle(services, call))))
@@ -146,8 +145,8 @@ pub const SERVED: &[Api] = &[
     api(ApiKey::DeleteShareGroupOffsets, Clients, waits!(delete_share_group_offsets)),
 ];
 
-/// The APIs, each from a version on, that trials do without. They have no users and no quotas and change no features, and
-/// another answer to ApiVersions would change their packets.
+/// The APIs, each from the given version on, that only `retrial serve` offers. Trials have no users or quotas and do
+/// not change features, and a different ApiVersions response would change their digests.
 const OF_SERVE: [(ApiKey, i16); 19] = [
     (ApiKey::ListOffsets, 10),
     (ApiKey::OffsetCommit, 10),
@@ -170,18 +169,18 @@ const OF_SERVE: [(ApiKey, i16); 19] = [
     (ApiKey::AlterUserScramCredentials, 0),
 ];
 
-/// The APIs that a node serves in a trial, and that no trial calls. Each has its reason.
+/// The APIs that are served in trials but that no trial calls, each with the reason.
 const NOT_CALLED_IN_TRIALS: [ApiKey; 1] = [
-    // It is for a broker that never returns, and the heal starts every broker again.
+    // It is meant for a broker that never returns, but healing restarts every broker.
     ApiKey::UnregisterBroker,
 ];
 
-/// The name under which a trial notes that an API was called, by key.
+/// The coverage point of each API, by API key.
 static DECISIONS: LazyLock<SortedMap<i16, String>> = LazyLock::new(|| {
     SERVED.iter().map(|api| (api.key as i16, format!("api: {:?}", api.key))).collect()
 });
 
-/// The keys of the APIs for share groups. A trial has them only if it has such a group.
+/// The keys of the share group APIs. A trial serves them only if it has a share group.
 const OF_SHARE_GROUPS: [std::ops::RangeInclusive<i16>; 3] = [76..=79, 83..=87, 90..=92];
 
 /// Returns the row of an API; `None` if it is not served.
@@ -189,7 +188,7 @@ pub fn find(key: i16) -> Option<&'static Api> {
     SERVED.iter().find(|api| api.key as i16 == key)
 }
 
-/// Returns what ApiVersions says on a node in its roles.
+/// Returns the APIs that a node advertises in ApiVersions, given its roles.
 pub(crate) fn offered_by(node: &NodeConfig) -> Vec<ApiVersion> {
     let offered = SERVED.iter().filter(|api| api.is_offered_by(node)).map(|api| {
         ApiVersion::default()
@@ -221,7 +220,8 @@ impl Api {
         &DECISIONS[&(self.key as i16)]
     }
 
-    /// Returns the decision that some drawn trial must reach, like `api: Fetch`; `None` if trials do without the API.
+    /// Returns the coverage point that some generated trial must hit, such as `api: Fetch`; `None` if trials do not use
+    /// the API.
     pub fn expected_decision(&self) -> Option<&'static str> {
         let is_left_out =
             OF_SERVE.contains(&(self.key, 0)) || NOT_CALLED_IN_TRIALS.contains(&self.key);
@@ -232,13 +232,13 @@ impl Api {
         (self.served.min..=self.served.max).contains(&version)
     }
 
-    /// Returns the newest version that a node serves; it is below the oldest one if the node does not serve the API.
+    /// Returns the highest version that a node serves, which is below the lowest if it does not serve the API.
     fn newest_of(&self, node: &NodeConfig) -> i16 {
         let since = OF_SERVE.iter().find(|(key, _)| *key == self.key).map(|(_, since)| since - 1);
         since.filter(|_| node.security.is_none()).unwrap_or(self.served.max)
     }
 
-    /// True if a node in its roles serves the API, as the `listeners` of Kafka's messages say.
+    /// True if the node's roles include the API, following `listeners` in Kafka's message schemas.
     pub fn is_served_by(&self, node: &NodeConfig) -> bool {
         let both =
             [ApiKey::ApiVersions, ApiKey::Fetch, ApiKey::DescribeCluster, ApiKey::DescribeConfigs];
@@ -256,8 +256,8 @@ impl Api {
         }
     }
 
-    /// True if ApiVersions has the API. A broker does not offer what only nodes use; a node that is only a controller
-    /// offers everything that it serves.
+    /// True if ApiVersions advertises the API. A broker hides the inter-node APIs; a controller-only node advertises
+    /// everything that it serves.
     fn is_offered_by(&self, node: &NodeConfig) -> bool {
         self.is_served_by(node) && (self.listener != Listener::Nodes || !node.is_broker())
     }

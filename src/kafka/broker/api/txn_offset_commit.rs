@@ -1,4 +1,4 @@
-//! TxnOffsetCommit, 0 to 6: offsets that count once the producer's transaction is committed.
+//! TxnOffsetCommit, 0 to 6: commits offsets that take effect when the producer's transaction commits.
 //!
 //! The group's partition of the offsets topic must be part of the transaction. From version 5 on this request adds it.
 
@@ -16,7 +16,7 @@ use crate::{api::services::name_by_id, transactions::verification::Client};
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 6 };
 /// Older producers do not retry COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296).
 const LOADING_SINCE: i16 = 2;
-/// From here on a request has topics by their ids, and not by their names.
+/// First version that identifies topics by id.
 const TOPIC_IDS_SINCE: i16 = 6;
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
@@ -78,8 +78,8 @@ async fn commit(
     }
 }
 
-/// Verifies that the transaction has the group's partition of the offsets topic. Returns that partition, and the origin
-/// of what is appended there.
+/// Verifies that the group's partition of the offsets topic is part of the transaction. Returns the partition's index
+/// and the origin with which to append to it.
 async fn verify(
     services: &Services,
     version: i16,
@@ -109,7 +109,7 @@ async fn verify(
     }
 }
 
-/// Takes out what does not exist.
+/// Removes and returns the partitions that do not exist.
 fn take_unknown(
     image: &Image,
     topics: &mut Vec<TxnOffsetCommitRequestTopic>,
@@ -131,7 +131,7 @@ fn take_unknown(
     unknown
 }
 
-/// The same error for every partition.
+/// Builds a response with the same error for every partition.
 fn refuse(
     topics: Vec<TxnOffsetCommitRequestTopic>,
     code: ResponseError,

@@ -1,4 +1,4 @@
-//! UnregisterBroker, 0: a broker that will not come back is forgotten.
+//! UnregisterBroker, 0: removes the registration of a decommissioned broker.
 
 use crate::api::prelude::*;
 

@@ -1,4 +1,4 @@
-//! UpdateFeatures, 0 to 2: other levels of the cluster's features.
+//! UpdateFeatures, 0 to 2: changes the cluster's finalized feature levels (KIP-584).
 
 use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
 
@@ -6,7 +6,7 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 2 };
 
-/// Up to here the answer lists the features.
+/// Last version whose response has a result for each feature.
 const RESULTS_UNTIL: i16 = 1;
 
 pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {

@@ -1,4 +1,4 @@
-//! Vote, 0 to 2: whether this voter would have another one lead the quorum.
+//! Vote, 0 to 2: a candidate for leader of the metadata quorum requests this voter's vote or pre-vote.
 
 use retrial_raft as raft;
 use retrial_raft::wire::to_vote_response;

@@ -1,4 +1,4 @@
-//! WriteShareGroupState, 0 to 1: a leader stores how deliveries have ended (KIP-932).
+//! WriteShareGroupState, 0 to 1: a partition leader persists the delivery state of share partitions (KIP-932).
 
 use crate::api::{prelude::*, shares::answer_state};
 

@@ -1,7 +1,8 @@
-//! WriteTxnMarkers, 1 to 2: ends transactions in partitions that this broker leads.
+//! WriteTxnMarkers, 1 to 2: appends commit and abort markers to partitions that this broker leads.
 //!
-//! Transaction coordinators send it. So does an administrator who aborts a hanging transaction, and who may alter the
-//! cluster. The group coordinator writes the markers of its own partitions, because they commit its offsets.
+//! It is sent by transaction coordinators, and by an administrator with ALTER on the cluster who aborts a hanging
+//! transaction (KIP-664). Markers for the offsets topic go through the group coordinator, because they complete its
+//! pending offset commits.
 
 use futures_util::future::join_all;
 use kafka_protocol::messages::{
@@ -107,7 +108,7 @@ impl Write {
         );
         match answer.await {
             Some(GroupResponse::EndTransaction(result)) => result.map_err(|error| match error {
-                // The transaction coordinator knows these errors only as those of a partition.
+                // The transaction coordinator expects partition errors here, not coordinator errors.
                 ResponseError::CoordinatorNotAvailable
                 | ResponseError::CoordinatorLoadInProgress
                 | ResponseError::NotCoordinator => ResponseError::NotLeaderOrFollower,

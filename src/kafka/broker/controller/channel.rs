@@ -1,8 +1,8 @@
-//! Requests to the active controller (`NodeToControllerChannelManager`), and to other brokers.
+//! Channels to the active controller (`NodeToControllerChannelManager`) and to other brokers.
 //!
-//! They go over the network, or stay within this node if they are for itself. Kafka sends them over the network in both
-//! cases. A request to the controller is given up when another node is known to lead the quorum, because the node that
-//! got it may be gone without notice.
+//! A request to this node itself is dispatched in-process, whereas Kafka always uses the network. A request to the
+//! controller is abandoned as soon as another node is known to lead the quorum, because the old leader may have died
+//! without closing the connection.
 
 use retrial_protocol::{
     codecs::Request,
@@ -16,12 +16,12 @@ use crate::{
     quorum::handle::Quorum,
 };
 
-/// Every frame begins with its length.
+/// Size of a frame's length prefix.
 const LENGTH_BYTES: usize = 4;
 
-/// Answers requests of this node to itself.
+/// Handles the requests that this node sends to itself.
 pub(crate) trait LocalNode: Send + Sync {
-    /// Returns the answer to a request; both are without their length.
+    /// Returns the response to a request. Neither has a length prefix.
     fn ask(&self, request: Bytes) -> BoxFuture<'_, Result<Bytes, PeerError>>;
 }
 
@@ -36,7 +36,7 @@ pub(crate) struct ControllerChannels {
 
 pub(crate) struct ControllerChannel {
     channels: ControllerChannels,
-    /// For logs of the node that answers.
+    /// Identifies the channel in the receiver's logs.
     client_id: String,
     timeout: Duration,
     peer: Option<(BrokerId, Peer)>,
@@ -44,7 +44,7 @@ pub(crate) struct ControllerChannel {
 }
 
 impl ControllerChannels {
-    /// Opens a channel whose requests fail when they get no answer in time.
+    /// Opens a channel whose requests fail after `timeout`.
     pub(crate) fn open(&self, name: &str, timeout: Duration) -> ControllerChannel {
         let client_id = format!("broker-{}-{name}", self.context.config.broker_id);
         ControllerChannel { channels: self.clone(), client_id, timeout, peer: None, correlation: 0 }
@@ -76,7 +76,7 @@ pub(crate) struct BrokerChannel {
 }
 
 impl BrokerChannel {
-    /// Sets where the next connection goes.
+    /// Sets the address for the next connection.
     pub(crate) fn moved_to(&mut self, address: &Address) {
         if let Some(peer) = &mut self.peer {
             peer.moved_to(address.clone());

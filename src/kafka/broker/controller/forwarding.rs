@@ -1,11 +1,11 @@
-//! Requests that a broker sends to the controller for its clients (`ForwardingManager`).
+//! Requests that a broker sends to the controller on behalf of its clients (`ForwardingManager`).
 //!
-//! These are requests that only the controller decides, topics that are created on demand, and blocks of producer ids.
-//! One task sends them, one after the other. A client's request goes in an Envelope (KIP-590). A node that is not the
-//! active controller any more says so, and the request goes to the new one.
+//! These are forwarded admin requests, topic auto-creation and producer id allocation. One task sends them
+//! sequentially. A client's request is wrapped in an Envelope (KIP-590), and is resent to the new controller after
+//! NOT_CONTROLLER.
 //!
-//! Departures: an Envelope names no principal if there is no authorizer. If the controller does not answer in time the
-//! client's connection is closed, where Kafka answers REQUEST_TIMED_OUT.
+//! Departures from Kafka: an Envelope carries no principal if there is no authorizer. If the controller does not
+//! respond in time the client's connection is closed, whereas Kafka responds with REQUEST_TIMED_OUT.
 
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use retrial_protocol::message::encode_request;
@@ -21,13 +21,13 @@ use crate::{
     security::envelope,
 };
 
-/// Pause after a controller that could not be reached.
+/// Backoff after a failure to reach the controller.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// CreateTopics, AllocateProducerIds and Envelope as brokers of one version speak them to each other.
+/// The versions of CreateTopics, AllocateProducerIds and Envelope used between nodes.
 const CREATE_TOPICS_VERSION: i16 = 7;
 const ALLOCATE_VERSION: i16 = 0;
 const ENVELOPE_VERSION: i16 = 0;
-/// Every frame begins with its length.
+/// Size of a frame's length prefix.
 const LENGTH_BYTES: usize = 4;
 
 /// A topic to create.
@@ -41,17 +41,17 @@ pub struct NewTopic {
     pub config: Vec<(String, Option<String>)>,
 }
 
-/// Something that the broker asks of the controller by itself.
+/// A unit of work for the forwarding task.
 #[derive(Debug)]
 pub enum Order {
     CreateTopic(NewTopic),
     ProducerIds,
-    /// A client's request, and the connection that waits for the answer. It gets none if the controller gives none
-    /// until then.
+    /// A client's request, its principal, a deadline and the channel for the response. The channel is dropped if the
+    /// controller has not responded by the deadline.
     Forward(Bytes, Option<Requester>, Instant, oneshot::Sender<Bytes>),
 }
 
-/// Takes the orders. `topics` are those on order.
+/// The handle through which work is queued. `topics` are those whose creation is pending.
 pub struct Forwarding {
     orders: mpsc::UnboundedSender<Order>,
     topics: Lock<SortedSet<TopicName>>,
@@ -63,7 +63,7 @@ impl Forwarding {
         (Forwarding { orders, topics: Lock::default() }, receiver)
     }
 
-    /// Orders a topic, unless it is on order already.
+    /// Queues the creation of a topic, unless it is already pending.
     pub(crate) fn create_topic(&self, topic: NewTopic) {
         let new = self.topics.lock().insert(topic.name.clone());
         if new {
@@ -71,7 +71,7 @@ impl Forwarding {
         }
     }
 
-    /// Orders a topic that a client needs (`AutoTopicCreationManager`).
+    /// Queues the auto-creation of a topic, with Kafka's configuration if it is internal (`AutoTopicCreationManager`).
     pub(crate) fn create_on_demand(&self, name: &str, config: &BrokerConfig) {
         let (partitions, replication_factor, config) = match name {
             OFFSETS_TOPIC => {
@@ -88,7 +88,7 @@ impl Forwarding {
                 let topic = &config.transactions;
                 let settings = vec![
                     setting("unclean.leader.election.enable", "false".into()),
-                    // Kafka says `uncompressed`, which is how coordinators write.
+                    // Kafka sets `uncompressed`. The effect is the same, because coordinators do not compress.
                     setting("compression.type", "producer".into()),
                     setting("cleanup.policy", "compact".into()),
                     setting("min.insync.replicas", topic.topic_min_insync_replicas.to_string()),
@@ -116,7 +116,7 @@ impl Forwarding {
         self.order(Order::ProducerIds);
     }
 
-    /// Returns the controller's answer to a client's request; `None` if there is none until the deadline.
+    /// Forwards a client's request and returns the controller's response; `None` if there is none by the deadline.
     pub(crate) async fn forward(
         &self,
         request: Bytes,
@@ -129,7 +129,7 @@ impl Forwarding {
     }
 
     fn order(&self, order: Order) {
-        // The receiver ends with the broker; then nothing needs doing.
+        // The receiver is dropped only at shutdown, when the work no longer matters.
         let _ = self.orders.send(order);
     }
 
@@ -138,7 +138,7 @@ impl Forwarding {
     }
 }
 
-/// Carries out the orders, one after the other.
+/// Executes the queued work sequentially.
 pub(crate) struct ForwardingTask {
     pub context: Context,
     pub forwarding: Arc<Forwarding>,
@@ -174,7 +174,7 @@ impl ForwardingTask {
             }
             Some(Order::Forward(request, who, deadline, sender)) => {
                 if let Some(answer) = self.forward(request, who, deadline, &sender).await {
-                    // The client may have gone.
+                    // The client may have disconnected.
                     drop(sender.send(answer));
                 }
             }
@@ -183,7 +183,7 @@ impl ForwardingTask {
         }
     }
 
-    /// Tries once, because the client that wants the topic asks again.
+    /// Tries only once: the client's next Metadata or FindCoordinator request triggers another attempt.
     async fn create_topic(&mut self, topic: &NewTopic) {
         let configs = topic.config.iter().map(|(name, value)| {
             let value = value.as_deref().map(text);
@@ -207,7 +207,7 @@ impl ForwardingTask {
         }
     }
 
-    /// Sends a request in an Envelope. Returns the answer in it, which comes without its length.
+    /// Sends a request in an Envelope. Returns the embedded response, which has no length prefix.
     async fn send_envelope(
         &mut self,
         request: &Bytes,
@@ -237,10 +237,10 @@ impl ForwardingTask {
         }
     }
 
-    /// Tries to reach the controller until the deadline, which may have passed while other orders were carried out.
+    /// Retries until the deadline, which may already have passed while the request was queued.
     ///
-    /// As in Kafka, a request is repeated when its connection was lost, although the controller may have carried it
-    /// out. The client hears then that nothing was left to do.
+    /// As in Kafka, the request is resent after a lost connection even though the controller may have executed it. The
+    /// client then sees an error such as TOPIC_ALREADY_EXISTS.
     async fn forward(
         &mut self,
         request: Bytes,
@@ -258,7 +258,7 @@ impl ForwardingTask {
         None
     }
 
-    /// Tries once. If the controller gives no block, other orders come before the next try.
+    /// Tries once. On failure the request is requeued after the other pending work.
     async fn fetch_producer_ids(&mut self) {
         let request = AllocateProducerIdsRequest::default()
             .with_broker_id(WireBrokerId(self.context.config.broker_id.0))
@@ -274,7 +274,7 @@ impl ForwardingTask {
     }
 }
 
-/// Why a request got no answer.
+/// Why a request got no response.
 #[derive(Debug)]
 enum Unanswered {
     /// The node cannot be reached, or is not the controller.

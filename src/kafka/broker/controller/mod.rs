@@ -1,4 +1,4 @@
-//! The channels of a node to the active controller, and what a broker tells it.
+//! The broker's side of talking to the active controller: channels, registration, forwarding and producer ids.
 
 pub(crate) mod channel;
 pub(crate) mod forwarding;

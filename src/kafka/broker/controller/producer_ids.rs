@@ -1,11 +1,11 @@
-//! Producer ids, from blocks that the controller allocates. So no two brokers use the same id, and no id is used again
-//! after a restart.
+//! Hands out producer ids from blocks that the controller allocates, so that ids are unique across brokers and
+//! restarts.
 
 use retrial_controller::PRODUCER_ID_BLOCK;
 
 use crate::prelude::*;
 
-/// The block of producer ids that the controller gave this broker.
+/// This broker's current block of producer ids.
 pub struct ProducerIds {
     block: Lock<Block>,
     order_block: Box<dyn Fn() + Send + Sync>,
@@ -15,17 +15,17 @@ pub struct ProducerIds {
 struct Block {
     next: i64,
     end: i64,
-    /// A block is on order.
+    /// The next block has been requested.
     ordered: bool,
 }
 
 impl ProducerIds {
-    /// `order_block` asks the controller for a block, and must not wait for it.
+    /// `order_block` requests a block from the controller and must not block.
     pub(crate) fn new(order_block: impl Fn() + Send + Sync + 'static) -> Self {
         ProducerIds { block: Lock::default(), order_block: Box::new(order_block) }
     }
 
-    /// Adds a block of [`PRODUCER_ID_BLOCK`] ids that begins with `first`.
+    /// Replaces the current block with the [`PRODUCER_ID_BLOCK`] ids that start at `first`.
     pub(crate) fn refill(&self, first: ProducerId) {
         let mut block = self.block.lock();
         *block = Block { next: first.0, end: first.0 + PRODUCER_ID_BLOCK, ordered: false };
@@ -33,7 +33,7 @@ impl ProducerIds {
 }
 
 impl ProducerIdSource for ProducerIds {
-    /// Returns `None` while a block is on order.
+    /// Returns `None` while the block is exhausted and the next one is pending.
     fn next_producer_id(&self) -> Option<ProducerId> {
         let mut block = self.block.lock();
         if block.next < block.end {

@@ -1,19 +1,19 @@
-//! The registration of a broker with the controller, and its heartbeats (`BrokerLifecycleManager`).
+//! A broker's registration with the controller, and its heartbeats (`BrokerLifecycleManager`).
 //!
 //! A broker goes through these stages:
 //!
-//! 1. Starting: it registers, and reads metadata until the controller says that it has read its own registration.
-//! 2. Recovery: it applies its metadata, serves clients, and asks to be unfenced.
+//! 1. Starting: it registers, and replays metadata until the controller reports that it has caught up.
+//! 2. Recovery: it applies the metadata and asks to be unfenced.
 //! 3. Running: it leads and follows partitions.
-//! 4. Stopping: it asks to leave, and the controller moves its leaderships to others.
+//! 4. Stopping: it requests a controlled shutdown, and the controller moves its leaderships to other brokers.
 //!
 //! Departures from Kafka:
 //!
 //! - A broker registers again if a delayed request from its previous process replaced its registration
 //!   (`stale-broker-epoch`). Kafka's broker stays fenced.
-//! - A controlled shutdown ends when no heartbeat was answered for `broker.session.timeout.ms`, because the controller
-//!   has fenced the broker by then. Kafka waits five minutes.
-//! - Retries pause without jitter.
+//! - A controlled shutdown is abandoned when no heartbeat has succeeded for `broker.session.timeout.ms`, because the
+//!   controller has fenced the broker by then. Kafka waits five minutes.
+//! - The retry backoff has no jitter.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -32,30 +32,30 @@ use crate::{
 
 const REGISTRATION_VERSION: i16 = 4;
 const HEARTBEAT_VERSION: i16 = 1;
-/// The pause after a failure (`BrokerLifecycleManager.resendExponentialBackoff`). It doubles up to the session's
-/// timeout.
+/// The initial retry backoff, which doubles up to the session timeout
+/// (`BrokerLifecycleManager.resendExponentialBackoff`).
 const FIRST_RETRY: Duration = Duration::from_millis(100);
-/// The pause between heartbeats until the broker has caught up (`NANOSECONDS.convert(10, MILLISECONDS)`).
+/// The heartbeat interval until the broker has caught up; 10 ms, as in Kafka.
 const CATCHING_UP: Duration = Duration::from_millis(10);
-/// The pause after the first heartbeat of a broker that wants to stop: the controller may allow it soon.
+/// The delay after the first heartbeat of a controlled shutdown, which the controller usually grants quickly.
 const SOON: Duration = Duration::from_millis(50);
-/// How long a broker waits for the controller's leave (`BrokerServer.shutdown`).
+/// How long a broker waits for the controller to grant a controlled shutdown (`BrokerServer.shutdown`).
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(300);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum BrokerState {
-    /// The broker has not read its own registration yet.
+    /// The broker has not yet replayed its own registration record.
     Starting,
-    /// The broker is fenced, and about to be ready.
+    /// The broker has caught up but is still fenced.
     Recovery,
     Running,
 }
 
-/// The broker's registration, as its other parts see it.
+/// The registration state that the broker's other components share.
 pub(crate) struct Registration {
     incarnation: Uuid,
     directory: Uuid,
-    /// The epoch of this registration; -1 until there is one.
+    /// The broker epoch; -1 until the broker is registered.
     epoch: AtomicI64,
     running: Signal<bool>,
     wants_to_stop: Signal<bool>,
@@ -83,12 +83,12 @@ impl Registration {
         self.directory
     }
 
-    /// True if the broker is leaving.
+    /// True once a controlled shutdown has been requested.
     pub(crate) fn is_stopping(&self) -> bool {
         self.wants_to_stop.get()
     }
 
-    /// Moves this broker's leaderships to others, as far as the controller helps.
+    /// Performs a controlled shutdown: waits until the controller has moved this broker's leaderships, or times out.
     pub(crate) async fn shut_down(&self, context: &Context) {
         let config = &context.config;
         if !self.running.get() || !config.broker.controlled_shutdown {
@@ -106,7 +106,7 @@ impl Registration {
         }
     }
 
-    /// Returns the request with which this process of the broker registers.
+    /// Builds the registration request of this broker process.
     pub(crate) fn request(
         &self,
         config: &NodeConfig,
@@ -148,11 +148,11 @@ pub(crate) struct RegistrationTask {
     channel: ControllerChannel,
     state: BrokerState,
     is_registered: bool,
-    /// The epoch of the last process, if that stopped in good order.
+    /// The broker epoch of the previous process, if it shut down cleanly (KIP-966).
     previous_epoch: BrokerEpoch,
     failures: u32,
     last_answer: Instant,
-    /// The last heartbeat said that the broker is ready.
+    /// The last heartbeat asked to be unfenced.
     said_ready: bool,
     said_stop: bool,
 }
@@ -187,7 +187,7 @@ impl RegistrationTask {
                 () = context.shutdown.wait() => return,
                 pause = self.step() => pause,
             };
-            // The controller hears at once that the broker is ready, or wants to stop.
+            // Send a heartbeat at once when the broker becomes ready or starts to shut down.
             let may_be_ready =
                 self.is_registered && self.state == BrokerState::Recovery && !self.said_ready;
             let may_want_stop =
@@ -202,7 +202,7 @@ impl RegistrationTask {
         }
     }
 
-    /// Registers, or sends a heartbeat. Returns how long to wait then.
+    /// Registers or sends a heartbeat. Returns the delay until the next step.
     async fn step(&mut self) -> Duration {
         let answered = match self.is_registered {
             true => self.send_heartbeat().await,
@@ -234,7 +234,7 @@ impl RegistrationTask {
         }
     }
 
-    /// Returns how much longer a new process may try to register. Stops the node if that time is over.
+    /// Returns the time left for the initial registration. Stops the node once it has run out.
     fn time_to_register(&self, silence: Duration, reason: &str) -> Duration {
         let limit = self.context.config.broker.initial_registration_timeout;
         if silence >= limit {
@@ -281,16 +281,16 @@ impl RegistrationTask {
         Ok(self.proceed(&answer, is_first_of_stop))
     }
 
-    /// True if the metadata has another registration of this broker.
+    /// True if the metadata has a different registration of this broker.
     ///
-    /// If it has none an operator may have removed it, which the broker must not undo.
+    /// If it has none, an operator may have unregistered the broker, which it must not undo.
     fn is_overtaken(&self) -> bool {
         let image = self.context.metadata.committed_image();
         let known = image.broker(self.context.config.broker_id);
         known.is_some_and(|known| known.epoch != self.registration.epoch())
     }
 
-    /// Goes to the next state if the answer allows it. Returns the pause before the next heartbeat.
+    /// Advances the state according to a heartbeat response. Returns the delay until the next heartbeat.
     fn proceed(&mut self, answer: &BrokerHeartbeatResponse, is_first_of_stop: bool) -> Duration {
         let interval = self.context.config.broker.broker_heartbeat_interval;
         match self.state {

@@ -1,11 +1,11 @@
-//! The batches of a coordinator's partition, written and read.
+//! Encodes a coordinator's records into batches, and replays them from its partition.
 
 use retrial_coordinator::{Content, Coordinator, Now, records::Record};
 use retrial_protocol::batch::{Batch, EndTransactionMarker};
 
 use crate::{partition::partition::Partition, prelude::*};
 
-/// The size of a batch of coordinator records. The topic's own limit applies too.
+/// The size limit of a batch of coordinator records, in bytes. The topic's own limit applies too.
 const BATCH_LIMIT: usize = 1 << 20;
 
 pub(crate) fn encode(content: &Content, compression: Compression, now: Timestamp) -> Bytes {
@@ -38,7 +38,7 @@ fn build(
     batch.build(options)
 }
 
-/// Gives the coordinator everything that its partition has.
+/// Replays the partition's whole log into the coordinator, including records above the high watermark.
 pub(crate) fn replay(
     partition: &Partition,
     load_buffer_bytes: usize,

@@ -1,44 +1,44 @@
-//! The differences between the coordinators of groups and those of transactions.
+//! The interface between the generic coordinator runtime and each kind of coordinator.
 
 use retrial_coordinator::{Coordinator, Effects, Now};
 
 use crate::prelude::*;
 
-/// The cluster's metadata from now on.
+/// A metadata update for a coordinator.
 pub struct NewMetadata<'a> {
     pub image: &'a Arc<Image>,
-    /// The offset after its last record.
+    /// The offset after the last metadata record in `image`.
     pub end: Offset,
     /// True if topics were created.
     pub has_new_topics: bool,
 }
 
-/// The differences between the coordinators of groups, transactions and share groups.
+/// What differs between group, transaction and share coordinators.
 pub trait Kind: Send + Sync + Sized + 'static {
     type Coordinator: Coordinator;
 
-    /// The internal topic that keeps the state.
+    /// The internal topic that stores the state.
     const TOPIC: &'static str;
-    /// The replicas that must be in sync for an append.
+    /// The `acks` of the coordinator's appends; `All` enforces `min.insync.replicas`.
     const ACKS: RequiredAcks;
-    /// True if a coordinator is loaded again when its broker leads the partition in a new epoch.
+    /// True if the coordinator is reloaded when the leader epoch changes, even if this broker remains the leader.
     const ENDS_WITH_EPOCH: bool;
 
-    /// Returns a coordinator that has not read its partition yet.
+    /// Creates an empty coordinator, ready for replay.
     fn coordinator(&self) -> Self::Coordinator;
 
     fn compression(&self) -> Compression;
 
-    /// Returns how many bytes of a partition are read at once.
+    /// Returns how many bytes to read at a time during replay.
     fn load_buffer_bytes(&self) -> usize;
 
-    /// Does what only this kind of coordinator asks for. `partition` is the coordinator's own.
+    /// Executes an effect specific to this kind. `partition` is the coordinator's partition of the internal topic.
     fn perform(&self, partition: i32, task: <Self::Coordinator as Coordinator>::Task);
 
-    /// Tells a coordinator the cluster's metadata, before it begins and at each change.
+    /// Passes the cluster metadata to a coordinator, once after loading and then at every change.
     fn metadata_changed(_: &mut Self::Coordinator, _: &NewMetadata<'_>) {}
 
-    /// Tells a coordinator which partitions were deleted.
+    /// Notifies a coordinator of deleted partitions.
     fn partitions_deleted(
         coordinator: &mut Self::Coordinator,
         now: Now,

@@ -1,4 +1,4 @@
-//! The shell around coordinators of any kind: loading, appends in order, deadlines, resigning.
+//! The runtime shared by all kinds of coordinators: loading, ordered appends, deadlines and resignation.
 
 pub(crate) mod batches;
 pub(crate) mod kind;

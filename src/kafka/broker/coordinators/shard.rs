@@ -1,8 +1,8 @@
-//! One partition of a coordinators' topic, and its coordinator.
+//! One partition of an internal topic, and the coordinator that it backs.
 //!
-//! A coordinator decides and never waits. This shell gives it requests and the time, and carries out its effects in
-//! order. Appends go to the log while the coordinator is locked, so that the log has them in the order of the
-//! decisions. Syncs run without the lock. An append that is synced out of turn waits for those before it.
+//! A coordinator is a sans-io state machine. The shard feeds it requests and the time, and executes its effects in
+//! order. Records are appended while the coordinator is locked, so the log order matches the order of its state
+//! changes. Syncs run without the lock, and their results are delivered in append order.
 
 use retrial_coordinator::{AppendToken, Content, Coordinator, Effect, Effects, Now, RequestToken};
 use tokio::sync::oneshot;
@@ -18,10 +18,10 @@ use crate::{
     runtime::timers::TimerKey,
 };
 
-/// The writer of what a coordinator appends on its own.
+/// The origin of a coordinator's own, non-transactional records.
 const ORIGIN: AppendOrigin = AppendOrigin::Coordinator;
 
-/// The parts that all coordinators of a kind use.
+/// The state that all shards of one kind share.
 pub(crate) struct Surroundings<K> {
     pub context: Context,
     pub kind: K,
@@ -36,24 +36,24 @@ pub(crate) struct Shard<K: Kind> {
 }
 
 struct ShardState<C: Coordinator> {
-    /// `None` once this broker does not coordinate any more.
+    /// `None` after the coordinator has resigned.
     coordinator: Option<C>,
     waiting: SortedMap<RequestToken, oneshot::Sender<C::Response>>,
-    /// Appends whose outcome the coordinator does not know yet, in order.
+    /// Appends whose outcome has not been delivered to the coordinator yet, in order.
     appends: VecDeque<Append>,
     timer: Option<(Instant, TimerKey)>,
 }
 
-/// An append as far as it has come.
+/// An append in progress.
 struct Append {
     token: AppendToken,
-    /// The high watermark from which on it is committed.
+    /// The append is committed once the high watermark reaches this offset.
     required: Offset,
-    /// Whether it is in the log, once it is settled there.
+    /// The result of the local write, once it has been settled (synced, if the topic requires it).
     outcome: Option<Result<(), ResponseError>>,
 }
 
-/// The appends of a decision that must be synced before they count.
+/// Appends that are in the log but not yet settled.
 struct Pending<K: Kind> {
     shard: Arc<Shard<K>>,
     unsettled: VecDeque<Unsettled>,
@@ -65,7 +65,7 @@ struct Unsettled {
 }
 
 impl<K: Kind> Pending<K> {
-    /// Settles the appends and does what follows from that, until nothing is left to do.
+    /// Settles the appends, and any further ones that their completion causes.
     async fn settle(self) {
         let Pending { shard, mut unsettled } = self;
         while let Some(Unsettled { append, written }) = unsettled.pop_front() {
@@ -79,7 +79,7 @@ impl<K: Kind> Pending<K> {
 }
 
 impl<K: Kind> Shard<K> {
-    /// Replays the partition's log.
+    /// Creates the coordinator and replays the partition's log into it.
     pub(crate) fn load(
         surroundings: Arc<Surroundings<K>>,
         partition: Arc<Partition>,
@@ -98,26 +98,26 @@ impl<K: Kind> Shard<K> {
         Shard { partition, epoch, surroundings, state: Lock::new(state) }
     }
 
-    /// Ends the loading.
+    /// Notifies the coordinator that loading is complete.
     pub(crate) async fn begin(self: &Arc<Self>) {
         let epoch = self.epoch;
         self.turn(|coordinator, now, effects| coordinator.loaded(now, epoch, effects)).await;
     }
 
-    /// Reads something from the coordinator; `None` if it has resigned.
+    /// Runs a read-only query on the coordinator; `None` if it has resigned.
     pub(crate) fn read<T>(&self, read: impl FnOnce(&K::Coordinator, Now) -> T) -> Option<T> {
         let now = self.surroundings.now();
         self.state.lock().coordinator.as_ref().map(|coordinator| read(coordinator, now))
     }
 
-    /// Tells the coordinator the cluster's metadata.
+    /// Passes a metadata update to the coordinator.
     pub(crate) fn learn(&self, metadata: &NewMetadata<'_>) {
         if let Some(coordinator) = &mut self.state.lock().coordinator {
             K::metadata_changed(coordinator, metadata);
         }
     }
 
-    /// Ends the coordinator, and answers the requests that wait for it.
+    /// Unloads the coordinator and responds to its pending requests.
     pub(crate) fn resign(self: &Arc<Self>) {
         let mut state = self.state.lock();
         let Some(coordinator) = state.coordinator.take() else { return };
@@ -128,7 +128,7 @@ impl<K: Kind> Shard<K> {
         self.carry_out(&mut state, ORIGIN, effects);
     }
 
-    /// Lets the coordinator decide, and does what it says, until nothing is left to do.
+    /// Calls the coordinator, executes its effects, and waits until its appends are settled.
     pub(crate) async fn turn(
         self: &Arc<Self>,
         decide: impl FnOnce(&mut K::Coordinator, Now, &mut Effects<K::Coordinator>),
@@ -138,8 +138,8 @@ impl<K: Kind> Shard<K> {
             .await;
     }
 
-    /// Gives the coordinator a request. The receiver gets the answer, or nothing if the coordinator has resigned.
-    /// Batches of a transaction are appended with `origin`.
+    /// Passes a request to the coordinator. The receiver yields the response, or closes if the coordinator has
+    /// resigned. Transactional batches are appended with `origin`.
     pub(crate) async fn ask(
         self: &Arc<Self>,
         token: RequestToken,
@@ -155,7 +155,7 @@ impl<K: Kind> Shard<K> {
         receiver
     }
 
-    /// Lets the coordinator decide, and does everything of what it says that needs no waiting.
+    /// Calls the coordinator and executes its effects synchronously. Returns the appends that remain to be settled.
     fn decide(
         self: &Arc<Self>,
         origin: AppendOrigin,
@@ -176,7 +176,7 @@ impl<K: Kind> Shard<K> {
         Pending { shard: Arc::clone(self), unsettled }
     }
 
-    /// Lets the coordinator decide without waiting: the disk queue settles what it writes.
+    /// Calls the coordinator without waiting; its appends are settled on the disk queue.
     pub(crate) fn tell(
         self: &Arc<Self>,
         decide: impl FnOnce(&mut K::Coordinator, Now, &mut Effects<K::Coordinator>),
@@ -190,13 +190,13 @@ impl<K: Kind> Shard<K> {
         }
     }
 
-    /// Runs when more of what the coordinator wrote may be committed.
+    /// Runs when the high watermark has moved, which may have committed pending appends.
     async fn handle_committed(self: Arc<Self>) {
         let unsettled = self.advance(&mut self.state.lock());
         Pending { shard: self, unsettled }.settle().await;
     }
 
-    /// Carries out the effects. Returns the appends that must be settled.
+    /// Executes the effects. Returns the appends that must be settled.
     fn carry_out(
         self: &Arc<Self>,
         state: &mut ShardState<K::Coordinator>,
@@ -208,7 +208,7 @@ impl<K: Kind> Shard<K> {
         for effect in effects {
             match effect {
                 Effect::Reply { request, response } => {
-                    // The client may have gone.
+                    // The client may have disconnected.
                     if let Some(sender) = state.waiting.remove(&request) {
                         let _ = sender.send(response);
                     }
@@ -246,7 +246,7 @@ impl<K: Kind> Shard<K> {
         }
     }
 
-    /// Notes that an append is in the log, or failed.
+    /// Records the local result of an append.
     fn append_settled(
         self: &Arc<Self>,
         state: &mut ShardState<K::Coordinator>,
@@ -259,8 +259,8 @@ impl<K: Kind> Shard<K> {
         self.advance(state)
     }
 
-    /// Tells the coordinator the outcome of its next appends, in order, as far as they are committed or failed. The
-    /// others follow when the high watermark has moved.
+    /// Delivers the outcomes of the leading appends that are committed or have failed, in order. The rest follow when
+    /// the high watermark moves.
     fn advance(self: &Arc<Self>, state: &mut ShardState<K::Coordinator>) -> VecDeque<Unsettled> {
         let mut unsettled = VecDeque::new();
         while let Some(Append { token, required, outcome: Some(result) }) = state.appends.front() {
@@ -281,7 +281,7 @@ impl<K: Kind> Shard<K> {
         unsettled
     }
 
-    /// True if everything before the offset is committed. If not, the shard looks again when the high watermark moves.
+    /// True if the high watermark has reached `required`. Otherwise registers a callback for its next move.
     fn is_committed(self: &Arc<Self>, required: Offset) -> bool {
         let is_committed = || self.partition.log().high_watermark() >= required;
         if is_committed() {
@@ -293,12 +293,12 @@ impl<K: Kind> Shard<K> {
                 shard.handle_committed().await;
             }
         });
-        // The high watermark may have moved before the partition knew that the shard waits.
+        // The high watermark may have moved before the callback was registered.
         is_committed()
     }
 
-    /// Schedules the coordinator's next deadline. A deadline that moved away costs one look too many when the old one
-    /// comes, and not a change at every heartbeat.
+    /// Arms the timer for the coordinator's next deadline. An earlier timer is left in place: one spurious wake-up is
+    /// cheaper than rescheduling at every heartbeat.
     fn schedule(self: &Arc<Self>) {
         let mut state = self.state.lock();
         let next =

@@ -23,7 +23,7 @@ pub struct Coordinators<K: Kind> {
     tokens: AtomicU64,
 }
 
-/// A coordinator's method for one kind of request.
+/// A coordinator's handler method for one request type.
 pub(crate) type Handle<C, B> = fn(&mut C, Now, Request<B>, &mut Effects<C>);
 
 impl<K: Kind> Coordinators<K> {
@@ -40,32 +40,32 @@ impl<K: Kind> Coordinators<K> {
         &self.surroundings.kind
     }
 
-    /// Returns the broker that coordinates a group or a transactional id; `None` while there is no topic.
+    /// Returns the broker that coordinates `key`; `None` until the internal topic exists.
     pub fn coordinator_of(&self, key: &str) -> Option<BrokerId> {
         let image = self.surroundings.context.metadata.applied_image();
         let index = self.index_of(key)?;
         Some(image.topic(K::TOPIC)?.partitions.get(&index)?.leader)
     }
 
-    /// Returns the partition of the topic that keeps the state of `key`, whichever broker leads it.
+    /// Returns the partition of the internal topic that `key` maps to, whichever broker leads it.
     pub fn index_of(&self, key: &str) -> Option<i32> {
         let image = self.surroundings.context.metadata.applied_image();
         let count = i32::try_from(image.topic(K::TOPIC)?.partitions.len()).ok()?;
         Some(retrial_types::partition_of_key(key, count))
     }
 
-    /// Reads something from the coordinator of `key`; `None` if it is on another broker.
+    /// Runs a read-only query on the coordinator of `key`; `None` if it is not on this broker.
     pub fn read<T>(&self, key: &str, read: impl FnOnce(&K::Coordinator, Now) -> T) -> Option<T> {
         self.shard(key)?.read(read)
     }
 
-    /// Reads the same from all coordinators of this broker.
+    /// Runs a read-only query on every coordinator of this broker.
     pub fn read_all<T>(&self, read: impl Fn(&K::Coordinator, Now) -> T) -> Vec<T> {
         self.all().iter().filter_map(|shard| shard.read(&read)).collect()
     }
 
-    /// Gives a request to the coordinator of `key` and waits for the answer, however long that takes. Returns `None` if
-    /// this broker does not coordinate it.
+    /// Passes a request to the coordinator of `key` and waits for the response, without a timeout. Returns `None` if
+    /// this broker is not the coordinator.
     pub async fn ask(
         &self,
         key: &str,
@@ -74,7 +74,7 @@ impl<K: Kind> Coordinators<K> {
         self.ask_in(self.index_of(key)?, AppendOrigin::Coordinator, put).await
     }
 
-    /// Gives a client's request to the `handle_` method of the coordinator of `key`, as [`Self::ask`] does.
+    /// Like [`Self::ask`], for a `handle_` method that takes a client's request as it is.
     pub async fn handle<B>(
         &self,
         key: &str,
@@ -88,8 +88,8 @@ impl<K: Kind> Coordinators<K> {
         .await
     }
 
-    /// Gives a request to the coordinator of a partition, as [`Self::ask`] does. Batches of a transaction are appended
-    /// with `origin`.
+    /// Like [`Self::ask`], but addresses the coordinator by partition. Transactional batches are appended with
+    /// `origin`.
     pub async fn ask_in(
         &self,
         partition: i32,
@@ -102,12 +102,12 @@ impl<K: Kind> Coordinators<K> {
         tokio::select! {
             biased;
             answer = answer => answer.ok(),
-            // The clients find the coordinator again.
+            // The client gets NOT_COORDINATOR and rediscovers the coordinator.
             () = self.surroundings.context.shutdown.wait() => None,
         }
     }
 
-    /// Tells the coordinator of a partition something that needs no answer. Does not wait.
+    /// Passes an input that needs no response to the coordinator of a partition. Does not wait.
     pub fn tell(
         &self,
         partition: i32,
@@ -127,10 +127,10 @@ impl<K: Kind> Coordinators<K> {
         self.shards.lock().values().cloned().collect()
     }
 
-    /// Loads the coordinators of the partitions that this broker has come to lead, drops those that it has lost, and
-    /// tells all which partitions were deleted.
+    /// Loads the coordinators of partitions that this broker now leads, unloads those that it no longer leads, and
+    /// notifies all of deleted partitions.
     ///
-    /// A partition is read in full before anybody can ask, so no request finds a coordinator that is loading.
+    /// A coordinator is published only after its partition has been fully replayed, so no request sees it loading.
     async fn apply_metadata(&self, metadata: &NewMetadata<'_>, deleted: &[TopicPartition]) {
         self.resign_lost();
         for shard in self.all() {
@@ -158,7 +158,7 @@ impl<K: Kind> Coordinators<K> {
         }
     }
 
-    /// Drops the coordinators that this broker has lost. Requests that wait for them must find the new ones.
+    /// Unloads the coordinators whose partitions this broker no longer leads, failing their pending requests.
     fn resign_lost(&self) {
         for shard in self.all().into_iter().filter(|shard| is_lost(shard)) {
             self.shards.lock().remove(&shard.partition.id.partition);
@@ -167,7 +167,7 @@ impl<K: Kind> Coordinators<K> {
     }
 }
 
-/// Lets the coordinators follow the metadata.
+/// Loads and unloads coordinators as leadership changes.
 impl<K: Kind> Subscriber for Coordinators<K> {
     fn apply<'a>(&'a self, change: &'a ImageChange) -> BoxFuture<'a, Result<(), LogError>> {
         Box::pin(async move {
@@ -181,7 +181,7 @@ impl<K: Kind> Subscriber for Coordinators<K> {
     }
 }
 
-/// True if this broker no longer leads the shard's partition as it did.
+/// True if the leadership under which the shard was loaded has ended.
 fn is_lost<K: Kind>(shard: &Shard<K>) -> bool {
     let leads = shard.partition.lock().leads();
     shard.partition.is_retired()

@@ -1,4 +1,4 @@
-//! All fetch sessions of a broker, and which of them is evicted for a new one.
+//! The broker's cache of fetch sessions, with its eviction policy (`FetchSessionCache`).
 
 use rand::RngExt;
 
@@ -8,14 +8,14 @@ use crate::fetch_sessions::session::{
 };
 use crate::prelude::*;
 
-/// The session id that is none.
+/// The session id that means "no session".
 const NO_SESSION: i32 = 0;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
     pub slots: usize,
-    /// A session that was not used for this long may be evicted for any other. A younger one may be evicted only if it
-    /// is a client's, and only for a follower's.
+    /// A session unused for this long can be evicted by any new one. A session younger than this can be evicted only if
+    /// it is a consumer's, and only by a follower's.
     pub eviction: Duration,
     pub bytes: usize,
 }
@@ -24,15 +24,15 @@ impl Limits {
     pub(crate) fn of(config: &BrokerConfig) -> Self {
         Limits {
             slots: config.max_fetch_sessions,
-            // Fixed in Kafka too, in spite of its name: `MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS`.
+            // A constant in Kafka too: `MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS`.
             eviction: Duration::from_secs(120),
-            // A thousand sessions of a thousand partitions, which is what Kafka's default of slots lets one expect.
+            // Enough for Kafka's default of 1,000 sessions, with 1,000 partitions each.
             bytes: 240 << 20,
         }
     }
 }
 
-/// The part of a request that concerns sessions and partitions.
+/// The session-related fields and the partitions of a Fetch request.
 #[derive(Debug)]
 pub struct Demand {
     pub session_id: i32,
@@ -44,12 +44,12 @@ pub struct Demand {
     pub forgotten: HashSet<PartitionKey>,
 }
 
-/// One request, from what it wants to its answer.
+/// The state of one Fetch request between `begin` and `finish`.
 pub struct Turn {
     session_use: SessionUse,
     /// The partitions to read, in any order.
     pub reads: Vec<Read>,
-    /// Those that need no look while they stay as they are.
+    /// The partitions that need not be read unless they change.
     pub idle: IdlePartitions,
 }
 
@@ -63,19 +63,19 @@ impl Turn {
 #[derive(Debug)]
 enum SessionUse {
     Sessionless,
-    /// Has a session made for it, if there is room.
+    /// Creates a session, if the cache has space.
     Full {
         standing: Standing,
         topic_ids: bool,
     },
-    /// Goes on with a session, which must not have gone on with another request meanwhile.
+    /// Continues a session, provided that no other request advances it in the meantime.
     Incremental {
         id: i32,
         next_epoch: i32,
     },
 }
 
-/// The order of eviction: a client's session before a follower's, a small one before a large one.
+/// The eviction order: consumers' sessions before followers', then smaller before larger.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 struct Worth {
     privileged: bool,
@@ -83,21 +83,20 @@ struct Worth {
     id: i32,
 }
 
-/// - `last_used` has every session.
-/// - `bytes` is the sum of what the sessions were counted as.
+/// Invariants: `last_used` contains every session, and `bytes` is the sum of the sessions' accounted sizes.
 pub struct SessionCache {
     limits: Limits,
     ids: ChaCha8Rng,
     sessions: SortedMap<i32, Cached>,
     last_used: SortedSet<(Instant, i32)>,
-    /// Sessions that may be evicted for any session worth more.
+    /// Sessions that any higher-ranking session can evict.
     evictable_by_all: SortedSet<Worth>,
-    /// Sessions that may be evicted for a follower's session worth more.
+    /// Sessions that a higher-ranking follower session can evict.
     evictable_by_privileged: SortedSet<Worth>,
     bytes: usize,
 }
 
-/// A session, and how it is counted until it is touched again.
+/// A session, with its eviction key and accounted size as of the last `touch`.
 struct Cached {
     session: Session,
     worth: Worth,
@@ -117,7 +116,7 @@ impl SessionCache {
         }
     }
 
-    /// Returns the partitions that a request wants to read.
+    /// Applies a request to its session and returns the partitions to read. Fails with a top-level error code.
     pub(crate) fn begin(&mut self, now: Instant, demand: Demand) -> Result<Turn, ResponseError> {
         let Demand { session_id: id, epoch, standing, topic_ids, asks, forgotten } = demand;
         if epoch == INITIAL_EPOCH || epoch == FINAL_EPOCH {
@@ -146,14 +145,14 @@ impl SessionCache {
         let (reads, idle) = session.reads(standing);
         self.touch(id, now);
         if self.bytes > self.limits.bytes {
-            // As if it had been evicted: the client comes back with a full request.
+            // Treat it as evicted: the client retries with a full request.
             self.remove(id);
             return Err(ResponseError::FetchSessionIdNotFound);
         }
         Ok(Turn { session_use: SessionUse::Incremental { id, next_epoch }, reads, idle })
     }
 
-    /// Removes from the answers what the client knows already. Returns the head of the response.
+    /// Removes the results that the client already has. Returns the response's top-level fields.
     pub(crate) fn finish(
         &mut self,
         now: Instant,
@@ -169,8 +168,8 @@ impl SessionCache {
             }
             SessionUse::Incremental { id, next_epoch } => {
                 let head = head.with_session_id(id);
-                // One that was evicted while the request waited: everything is told, and the next request
-                // learns of the end of the session.
+                // The session was evicted while the request waited. Return all results; the next request gets
+                // FETCH_SESSION_ID_NOT_FOUND.
                 let Some(cached) = self.sessions.get_mut(&id) else { return head };
                 if cached.session.epoch != next_epoch {
                     answers.clear();
@@ -183,7 +182,8 @@ impl SessionCache {
         }
     }
 
-    /// Returns an answer without partitions. A session goes on, and none begins (`getThrottledResponse`).
+    /// Returns an empty response for a throttled client. An existing session continues, but none is created
+    /// (`getThrottledResponse`).
     pub(crate) fn postpone(&self, turn: &Turn) -> FetchResponse {
         let SessionUse::Incremental { id, next_epoch } = turn.session_use else {
             return FetchResponse::default();
@@ -197,7 +197,7 @@ impl SessionCache {
         }
     }
 
-    /// Adds a session if there is room for it, or others can be evicted. Returns its id.
+    /// Adds a session, evicting others if necessary. Returns its id, or `None` if there is no space.
     fn add(&mut self, now: Instant, session: Session) -> Option<i32> {
         let bytes = session.bytes();
         if self.limits.slots == 0 || bytes > self.limits.bytes {
@@ -221,7 +221,7 @@ impl SessionCache {
         Some(id)
     }
 
-    /// Evicts one session for a new one of that worth. Returns false if none may be evicted.
+    /// Evicts one session in favour of `new`. Returns false if none qualifies.
     fn evict_for(&mut self, now: Instant, new: Worth) -> bool {
         let Some(&(last_used, id)) = self.last_used.first() else { return false };
         if now.since(last_used) > self.limits.eviction {
@@ -248,7 +248,7 @@ impl SessionCache {
         }
     }
 
-    /// Marks a session as used, and updates what it counts for.
+    /// Marks a session as used, and updates its eviction key and accounted size.
     fn touch(&mut self, id: i32, now: Instant) {
         let Some(cached) = self.sessions.get_mut(&id) else { return };
         let session = &mut cached.session;

@@ -1,8 +1,8 @@
-//! Reads all partitions of a Fetch, and waits until they have enough.
+//! Reads the partitions of a Fetch request, waiting until `min_bytes` are available (`DelayedFetch`).
 //!
-//! A request looks at its partitions once. If it finds too little it waits, and looks again at the partitions that have
-//! changed. Kafka looks at all of them again, which shows the same. Partitions that have not changed since a follower's
-//! last request are idle (`partition/idle`), and are not looked at.
+//! A request reads all of its partitions once. If that yields too little it waits, and then rereads only those that
+//! have changed; Kafka rereads all of them, with the same result. Partitions that are unchanged since a follower's
+//! previous request are idle (`partition/idle`) and are skipped entirely.
 
 use crate::prelude::*;
 use crate::{
@@ -28,14 +28,14 @@ pub(crate) struct Limits {
 pub(crate) struct Wanted {
     read: Read,
     partition: Result<Arc<Partition>, ResponseError>,
-    /// The findings of the last look; `None` before the first.
+    /// The result of the latest read; `None` before the first.
     found: Option<PartitionRead>,
-    /// The number of changes that the last look saw.
+    /// The partition's change counter at the latest read.
     changes: u64,
 }
 
-/// Looks until there is enough, or the time is over. Reads `idle` partitions only if they change, and leaves there those
-/// that the next request can skip.
+/// Reads until there is enough data or the wait times out. `idle` partitions are read only if they change; on return
+/// `idle` holds those that the next request can skip.
 pub(crate) async fn read_or_wait(
     context: &Context,
     reader: &Reader,
@@ -54,7 +54,7 @@ pub(crate) async fn read_or_wait(
             for partition in wanted.iter().flat_map(|one| &one.partition) {
                 partition.waiters_for(reader).add(&wait.waiter);
             }
-            // A change before the waiter was added did not wake the request.
+            // A change just before the waiter was registered would not wake it.
             if wanted.iter().all(|one| one.is_quiet(reader)) && idle.changes.is_empty() {
                 wait.woken().await;
             }
@@ -68,8 +68,8 @@ pub(crate) async fn read_or_wait(
     wanted.into_iter().filter_map(|one| one.end(reader, idle)).collect()
 }
 
-/// Looks at the partitions, within the limit. The first batch comes whole, whatever its size. Returns true if there is
-/// enough to answer.
+/// Reads the partitions within the size limit, except that the first batch is always returned whole. Returns true if
+/// the request can complete.
 fn look(reader: &Reader, look: Look<'_>, wanted: &mut [Wanted], limits: &Limits) -> bool {
     let mut bytes = 0;
     let mut is_news = false;
@@ -91,7 +91,7 @@ fn look(reader: &Reader, look: Look<'_>, wanted: &mut [Wanted], limits: &Limits)
     is_news || bytes >= limits.min_bytes
 }
 
-/// Lets the request read the idle partitions that have changed.
+/// Adds the idle partitions that have changed to those that the request reads.
 fn add_changed(wanted: &mut Vec<Wanted>, idle: &mut IdlePartitions) {
     let before = wanted.len();
     for IdleRead { read, partition } in idle.take_changed() {
@@ -109,12 +109,12 @@ impl Wanted {
         Wanted { read, partition, found: None, changes: 0 }
     }
 
-    /// Returns its place in the order of reading. Unknown partitions are last, as in Kafka.
+    /// Returns the sort key for reading. Unknown partitions come last, as in Kafka.
     fn order(&self) -> (bool, u64) {
         (self.is_unknown(), self.read.rank)
     }
 
-    /// Returns the answer. Marks the partition as idle if the follower knows everything of it.
+    /// Returns the partition's result, and marks it idle if the follower is fully up to date.
     fn end(self, reader: &Reader, idle: &mut IdlePartitions) -> Option<Answered> {
         let Wanted { read, partition, found, .. } = self;
         let mut is_idle = false;
@@ -147,20 +147,20 @@ impl Wanted {
         Some(Answered { read, found: found? })
     }
 
-    /// True if there is no such partition. The request waits for the others all the same.
+    /// True if the partition does not exist. That alone does not complete the request.
     fn is_unknown(&self) -> bool {
         let code = self.partition.as_ref().err();
         matches!(code, Some(ResponseError::UnknownTopicId | ResponseError::UnknownTopicOrPartition))
     }
 
-    /// True if nothing has changed since the last look.
+    /// True if the partition is unchanged since the latest read.
     fn is_quiet(&self, reader: &Reader) -> bool {
         let partition = self.partition.as_ref();
         partition.map_or(true, |partition| partition.changes_for(reader) == self.changes)
     }
 
-    /// True if another look would show the same. One that found records looks again, because the other partitions may
-    /// have left more or less room.
+    /// True if another read would give the same result. A partition that had records is always reread, because its
+    /// share of `max_bytes` depends on the others.
     fn is_as_seen(&self, reader: &Reader) -> bool {
         self.found.as_ref().is_some_and(|found| found.records.is_none() && !found.is_throttled)
             && self.is_quiet(reader)

@@ -1,15 +1,15 @@
-//! Fetch sessions (KIP-227): a client names its partitions once, and from then on only what is new.
+//! Incremental fetch sessions (KIP-227): a client lists its partitions once, and afterwards only the changes.
 //!
-//! The broker remembers for each session which partitions the client wants, and what it knows of them. A request adds,
-//! changes and removes partitions, and the answer has only those with news. An epoch that counts the requests keeps
-//! both sides in step. `session` is one client's memory. `cache` has all sessions and evicts them. Both are pure.
-//! `fetch_read` reads the partitions that they name.
+//! For each session the broker caches the client's partitions and what it last sent for them. A request adds, updates
+//! and removes partitions, and the response includes only those that have changed. A session epoch, incremented with
+//! each request, keeps both sides in step. `session` is one client's state and `cache` holds and evicts sessions; both
+//! are sans-io. `fetch_read` reads the partitions.
 //!
-//! A follower's session also remembers the partitions of which the follower knows everything (`IdlePartitions`). Requests skip
-//! them until they change.
+//! A follower's session also tracks the partitions on which the follower is fully up to date (`IdlePartitions`).
+//! Requests skip them until they change.
 //!
-//! Departures from Kafka: there is one cache instead of eight shards, and it has a limit in bytes as well as in slots,
-//! because names of topics that do not exist are remembered too.
+//! Departures from Kafka: the cache has one shard instead of eight, and is limited in bytes as well as slots, because
+//! it also stores the names of topics that do not exist.
 
 pub(crate) mod cache;
 pub(crate) mod fetch_read;

@@ -1,4 +1,4 @@
-//! One fetch session: the partitions a client wants, and what it knows of them.
+//! One fetch session: the client's partitions, and what it was last sent for each.
 
 use indexmap::IndexMap;
 
@@ -9,12 +9,12 @@ use crate::partition::{
 };
 use crate::prelude::*;
 
-/// The epoch of a request that wants a new session.
+/// The epoch of a request that creates a session.
 pub(crate) const INITIAL_EPOCH: i32 = 0;
-/// The epoch of a request that wants none, and of versions that know no sessions.
+/// The epoch of a sessionless request, and of versions without sessions.
 pub(crate) const FINAL_EPOCH: i32 = -1;
 
-/// The bytes of an entry without its topic's name: in the map with its hash table, and among the idle ones.
+/// The memory of one entry, excluding the topic name: its map entry, hash table slot and idle slot.
 const ENTRY_BYTES: usize =
     size_of::<(PartitionKey, Known)>() + 4 * size_of::<usize>() + size_of::<Option<IdleRead>>();
 
@@ -38,7 +38,7 @@ pub(crate) type RequestedPartitions = IndexMap<PartitionKey, FetchParams>;
 /// A partition to read for a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Read {
-    /// Its index in the session, or in the request if that makes a new one.
+    /// Its index in the session, or in the request if that is a full one.
     pub index: usize,
     /// Partitions are read in the order of their ranks.
     pub rank: u64,
@@ -46,24 +46,24 @@ pub struct Read {
     pub ask: FetchParams,
 }
 
-/// While it stays the same, idle partitions stay idle.
+/// The conditions under which idle partitions were found idle. If they change, all partitions are read again.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Standing {
     /// The version of the broker's metadata.
     pub metadata: u64,
-    /// `None` for a client.
+    /// `None` for a consumer.
     pub follower: Option<(BrokerId, BrokerEpoch)>,
 }
 
-/// The partitions of a follower's session. Of the idle ones the follower knows everything until they change, and the
-/// others are read for each request.
+/// Splits a follower session's partitions into idle ones, on which the follower is up to date until they change, and
+/// active ones, which every request reads.
 #[derive(Default)]
 pub struct IdlePartitions {
-    /// Has the idle ones that have changed.
+    /// Collects the idle partitions that have changed.
     pub changes: Arc<ChangeList>,
-    /// By their index in the session.
+    /// The idle partitions, by index in the session.
     reads: Vec<Option<IdleRead>>,
-    /// The indexes of the others.
+    /// The indexes of the active partitions.
     open: Vec<usize>,
 }
 
@@ -87,14 +87,14 @@ impl IdlePartitions {
         self.reads[index] = Some(idle);
     }
 
-    /// Adds a partition that the next request reads.
+    /// Marks a partition as active, so that the next request reads it.
     pub(crate) fn leave_open(&mut self, index: usize) {
         self.open.push(index);
     }
 
     /// Removes the idle partitions that have changed, and returns them.
     pub(crate) fn take_changed(&mut self) -> impl Iterator<Item = IdleRead> {
-        // One that was asked for otherwise is not idle any more.
+        // A partition that the follower has since requested explicitly is no longer idle.
         self.changes.take().into_iter().filter_map(|index| self.reads[index].take())
     }
 
@@ -105,7 +105,7 @@ impl IdlePartitions {
         open
     }
 
-    /// Lets the next request read a partition, because the follower asks otherwise.
+    /// Reactivates an idle partition because the follower changed its fetch parameters.
     fn reopen(&mut self, index: usize) {
         if self.reads.get_mut(index).is_some_and(|read| read.take().is_some()) {
             self.open.push(index);
@@ -119,32 +119,32 @@ pub(crate) fn reads_of(asks: RequestedPartitions) -> Vec<Read> {
     asks.map(|(index, (key, ask))| Read { index, rank: index as u64, key, ask }).collect()
 }
 
-/// The finding for a read.
+/// A read and its result.
 pub struct Answered {
     pub read: Read,
     pub found: PartitionRead,
 }
 
-/// A partition as the session remembers it.
+/// A partition's cached state (`CachedPartition`).
 struct Known {
     rank: u64,
     ask: FetchParams,
-    /// As last told; -1 if nothing was, or an error.
+    /// The value last sent; -1 if nothing or an error was sent.
     high_watermark: Offset,
     log_start: Offset,
 }
 
-/// `bytes` is what the partitions are counted as.
+/// `bytes` is the accounted size of the partitions.
 pub(crate) struct Session {
     pub topic_ids: bool,
     pub created: Instant,
     pub last_used: Instant,
-    /// Of the next request.
+    /// The epoch that the next request must have.
     pub epoch: i32,
-    /// At the last request.
+    /// As of the latest request.
     standing: Standing,
     partitions: IndexMap<PartitionKey, Known>,
-    /// `None` while a request is under way, and where the next one reads all partitions.
+    /// `None` while a request is in progress, or if the next one must read all partitions.
     idle: Option<IdlePartitions>,
     /// Larger than all ranks.
     next_rank: u64,
@@ -152,7 +152,7 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    /// Makes a session of a full request's answers.
+    /// Creates a session from the results of a full request.
     pub(crate) fn new(
         now: Instant,
         standing: Standing,
@@ -178,7 +178,7 @@ impl Session {
         }
     }
 
-    /// True for a follower's, which takes the place of clients' sessions.
+    /// True for a follower's session, which can evict consumers' sessions.
     pub(crate) fn is_privileged(&self) -> bool {
         self.standing.follower.is_some()
     }
@@ -192,8 +192,8 @@ impl Session {
         self.bytes
     }
 
-    /// Returns the partitions to read for the next request, in any order, and those that were idle by the last one.
-    /// If the follower or the metadata has changed, none is idle.
+    /// Returns the partitions that the next request must read, in any order, and those that the previous one left idle.
+    /// None is idle if the follower's identity or the metadata has changed.
     pub(crate) fn reads(&mut self, standing: Standing) -> (Vec<Read>, IdlePartitions) {
         let is_same = std::mem::replace(&mut self.standing, standing) == standing;
         let Some(mut idle) = self.idle.take().filter(|_| is_same) else {
@@ -214,7 +214,7 @@ impl Session {
         self.idle = Some(idle);
     }
 
-    /// Applies a request. A partition that is both asked for and forgotten is forgotten.
+    /// Applies an incremental request. A partition that is both listed and forgotten is removed.
     pub(crate) fn update(&mut self, asks: &RequestedPartitions, forgotten: &HashSet<PartitionKey>) {
         for (key, ask) in asks {
             if let Some((index, _, known)) = self.partitions.get_full_mut(key) {
@@ -231,14 +231,14 @@ impl Session {
         }
         if !forgotten.is_empty() {
             self.partitions.retain(|key, _| !forgotten.contains(key));
-            // The others have new indexes.
+            // Removal shifted the indexes by which idle partitions are tracked.
             self.idle = None;
             self.bytes = self.partitions.keys().map(entry_bytes).sum();
         }
     }
 
-    /// Removes from the answers, which are in the order of ranks, what the client knows already. Partitions with records
-    /// move behind the others, so that a size limit does not hit the same ones each time.
+    /// Removes the results that the client already has; `answers` is in rank order. Partitions that returned records
+    /// move to the end of the order, so that `max_bytes` does not starve the same partitions every time.
     pub(crate) fn keep_news(&mut self, answers: &mut Vec<Answered>) {
         answers.retain(|Answered { read, found }| self.partitions[read.index].take_news(found));
         for Answered { read, .. } in answers.iter().filter(|answer| answer.found.records.is_some())
@@ -254,14 +254,13 @@ impl Session {
 }
 
 impl Known {
-    /// True if the answer is news for the client. Remembers the answer as known.
-    /// (`CachedPartition.maybeUpdateResponseData`.)
+    /// True if the result must be sent; also records it as sent (`CachedPartition.maybeUpdateResponseData`).
     fn take_news(&mut self, found: &PartitionRead) -> bool {
         let news = found.is_news()
             || found.records.is_some()
             || self.high_watermark != found.high_watermark
             || self.log_start != found.log_start;
-        // After an error the partition is news again, whatever became of it.
+        // After an error, force the partition into the next response.
         self.high_watermark = if found.error.is_some() { Offset(-1) } else { found.high_watermark };
         self.log_start = found.log_start;
         news
@@ -276,7 +275,7 @@ fn entry_bytes(key: &PartitionKey) -> usize {
     ENTRY_BYTES + name
 }
 
-/// The epochs of a session's requests go round without meeting those that mean something else.
+/// Increments a session epoch, wrapping around past the reserved values 0 and -1.
 pub(crate) fn next_epoch(epoch: i32) -> i32 {
     match epoch {
         i32::MAX => INITIAL_EPOCH + 1,

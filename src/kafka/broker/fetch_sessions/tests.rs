@@ -1,4 +1,4 @@
-//! Tests of what sessions remember, answer and refuse, and of which session is evicted.
+//! Tests of incremental responses, session errors and eviction.
 
 use proptest::prelude::*;
 use rand::SeedableRng;
@@ -44,7 +44,7 @@ fn asks(partitions: &[(i32, i64)]) -> RequestedPartitions {
     partitions.iter().map(|(partition, offset)| (key(*partition), ask(*offset))).collect()
 }
 
-/// The reads in their order.
+/// The reads, sorted by rank.
 fn in_order(turn: &Turn) -> Vec<Read> {
     let mut reads = turn.reads.clone();
     reads.sort_by_key(|read| read.rank);
@@ -66,7 +66,7 @@ fn demand(session_id: i32, epoch: i32, partitions: &[(i32, i64)], forgotten: &[i
     }
 }
 
-/// The answer of a partition.
+/// What a read of a partition returns.
 #[derive(Clone, Copy)]
 struct PartitionAnswer {
     watermark: i64,
@@ -81,7 +81,7 @@ const QUIET: PartitionAnswer =
 fn answers(turn: &Turn, state: impl Fn(i32) -> PartitionAnswer) -> Vec<Answered> {
     let found = |key: &PartitionKey| {
         let PartitionAnswer { watermark, start, records, error } = state(key.partition);
-        // A session looks at none of the records.
+        // A session never inspects the records.
         let empty = || MemoryDisk::default().open("records", OpenMode::Create).unwrap();
         PartitionRead {
             error,
@@ -99,7 +99,7 @@ fn partitions(reads: &[Read]) -> Vec<i32> {
     reads.iter().map(|read| read.key.partition).collect()
 }
 
-/// None of them is idle.
+/// Marks all of `reads` as active.
 fn open(reads: &[Read]) -> IdlePartitions {
     let mut idle = IdlePartitions::default();
     reads.iter().for_each(|read| idle.leave_open(read.index));
@@ -118,7 +118,7 @@ fn finish(
     (head, answers.iter().map(|answer| answer.read.key.partition).collect())
 }
 
-/// Makes a whole request. Returns the partitions that were read, and those that were answered.
+/// Runs a whole request. Returns the partitions that were read, and those in the response.
 fn fetch(
     cache: &mut SessionCache,
     now: Instant,
@@ -132,7 +132,7 @@ fn fetch(
     (head.session_id, read, answered)
 }
 
-/// A session of that many partitions; 0 if there was no room.
+/// Creates a session of `size` partitions. Returns its id, or 0 if the cache is full.
 fn create(cache: &mut SessionCache, now: Instant, privileged: bool, size: i32) -> i32 {
     let wanted: Vec<_> = (0..size).map(|partition| (partition, 0)).collect();
     let standing = if privileged { FOLLOWER } else { CLIENT };
@@ -169,7 +169,7 @@ fn a_session_answers_only_what_is_new() {
         |partition: i32| PartitionAnswer { error: error(partition), ..trimmed(partition) };
     assert_eq!(next(&failing), [1]);
     assert_eq!(next(&failing), [1]);
-    // That the error is over is news as well.
+    // Recovery from the error is reported too.
     assert_eq!(next(&trimmed), [1]);
     assert!(next(&trimmed).is_empty());
 }
@@ -190,9 +190,9 @@ fn partitions_are_added_changed_and_forgotten() {
     let (id, ..) = fetch(&mut cache, at(0), demand(0, 0, &[(0, 1), (1, 1)], &[]), |_| QUIET);
     let turn = cache.begin(at(0), demand(id, 1, &[(2, 7), (1, 9)], &[0])).unwrap();
     assert_eq!(asked(&turn), asks(&[(1, 9), (2, 7)]));
-    // The new one is news although nothing happened to it.
+    // The added partition is reported although it has not changed.
     assert_eq!(finish(&mut cache, at(0), turn, |_| QUIET).1, [2]);
-    // A session without partitions ends; what the request names is read all the same.
+    // A session without partitions is closed, but the request's partitions are still read.
     let turn = cache.begin(at(0), demand(id, 2, &[(3, 0)], &[1, 2, 3])).unwrap();
     assert_eq!(asked(&turn), asks(&[(3, 0)]));
     assert_eq!(finish(&mut cache, at(0), turn, |_| QUIET).0.session_id, 0);
@@ -231,7 +231,7 @@ fn a_request_overtaken_by_another_of_its_session_answers_nothing() {
 fn a_full_request_ends_the_session_it_names() {
     let mut cache = cache(1);
     let (first, ..) = fetch(&mut cache, at(0), demand(0, 0, &[(0, 1)], &[]), |_| QUIET);
-    // There is one slot, so the second session has the first one's.
+    // There is only one slot, so the second session must have taken the first one's.
     let (second, ..) = fetch(&mut cache, at(0), demand(first, 0, &[(0, 1)], &[]), |_| QUIET);
     assert_ne!(second, 0);
     assert_eq!(cache.counted().0, 1);
@@ -278,7 +278,7 @@ fn sessions_are_bounded_in_bytes() {
     let made = (0..1000).filter(|_| create(&mut cache, at(0), false, 10) != 0).count();
     assert!((1..100).contains(&made), "{made}");
     assert!(cache.counted().1 <= 10_000);
-    // One that outgrows the cache ends.
+    // A session that outgrows the cache is closed.
     let mut cache = SessionCache::new(limits, ChaCha8Rng::seed_from_u64(1));
     let id = create(&mut cache, at(0), false, 1);
     let many: Vec<_> = (0..1000).map(|partition| (partition, 0)).collect();
@@ -295,7 +295,7 @@ fn session_epochs_wrap_around_past_the_reserved_ones() {
 }
 
 proptest! {
-    /// A client that keeps what it was told knows after every request what a full request would tell it.
+    /// A client that merges incremental responses always has the state that a full response would give it.
     #[test]
     fn a_session_omits_only_partitions_without_changes(
         rounds in prop::collection::vec(
@@ -355,7 +355,7 @@ fn an_idle_partition_is_read_again_when_it_or_its_request_changes() {
     let mut cache = cache(1);
     let id = create(&mut cache, at(0), true, 3);
     let mut epoch = 0;
-    // Marks the partitions 0 and 1 as idle of those that are read, which are returned.
+    // Runs a request, marks partitions 0 and 1 idle if they were read, and returns the partitions read.
     let mut read = |standing: Standing, asked: &[(i32, i64)], forgotten: &[i32]| {
         epoch += 1;
         let demand = Demand { standing, ..demand(id, epoch, asked, forgotten) };

@@ -24,7 +24,7 @@ use crate::{
 
 pub(crate) type Groups = Coordinators<GroupKind>;
 
-/// Makes the coordinators of `__consumer_offsets`.
+/// Creates the coordinators of `__consumer_offsets`.
 pub struct GroupKind {
     config: GroupConfig,
     compression: Compression,
@@ -82,7 +82,7 @@ impl Kind for GroupKind {
 }
 
 impl Groups {
-    /// Returns the random end of a new member id.
+    /// Generates the random suffix of a new member id.
     pub(crate) fn draw_member_id(&self) -> uuid::Uuid {
         draw_id(&mut *self.kind().member_ids.lock())
     }
@@ -92,12 +92,12 @@ impl Groups {
         self.read_all(|coordinator, _| coordinator.list()).into_iter().flatten().collect()
     }
 
-    /// Returns a group as it is now; `None` if this broker does not coordinate it.
+    /// Describes a group; `None` if this broker is not its coordinator.
     pub(crate) fn describe(&self, group: &str) -> Option<DescribedGroup> {
         self.read(group, |coordinator, _| coordinator.describe(group))
     }
 
-    /// Returns a group of the new protocol as it is now; `None` if this broker does not coordinate it.
+    /// Describes a group of the consumer protocol (KIP-848); `None` if this broker is not its coordinator.
     pub(crate) fn describe_consumer_group(&self, group: &str) -> Option<DescribedConsumerGroup> {
         self.read(group, |coordinator, _| coordinator.describe_consumer_group(group))
     }

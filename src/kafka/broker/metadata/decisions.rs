@@ -1,18 +1,18 @@
-//! Tells what the controller decided from the records of committed metadata.
+//! Derives events, such as elections and ISR changes, from committed metadata records.
 
 use retrial_events::{ClusterEvent, ElectionKind, NodeName, PartitionChange, name_of, names_of};
 use retrial_metadata::LeaderRecoveryState;
 
 use crate::prelude::*;
 
-/// A decision before its record is applied to the image.
+/// What is known about a record's events before the record is applied to the image.
 pub(crate) enum Pending {
     Partition { id: TopicPartition, topic_id: Uuid, before: Option<Arc<PartitionImage>> },
     Known(ClusterEvent),
 }
 
 impl Pending {
-    /// Returns what the record changes in the image, if that is reported.
+    /// Captures the state before `record` is applied; `None` if the record produces no events.
     pub(crate) fn of(record: &MetadataRecord, image: &Image) -> Option<Self> {
         Some(Pending::Known(match record {
             MetadataRecord::Partition { topic_id, partition, .. }
@@ -35,7 +35,7 @@ impl Pending {
         }))
     }
 
-    /// Completes the decision with the image after the record. One record may change several things of a partition.
+    /// Returns the events, given the image after the record. One record can change several aspects of a partition.
     pub(crate) fn applied(self, image: &Image) -> Vec<Event> {
         let (partition, topic_id, before) = match self {
             Pending::Known(event) => return vec![Event::Cluster(event)],
@@ -88,7 +88,8 @@ fn changes(before: &PartitionImage, after: &PartitionImage) -> Vec<PartitionChan
             || before.eligible.contains(&after.leader)
             // The same leader in a new epoch.
             || before.leader == after.leader
-            // A reassignment ends when the leader has its new replicas in sync. One of them may lead at once.
+            // A reassignment completes once the new replicas are in sync, and one of them may become leader in the same
+            // record.
             || after.recovery == LeaderRecoveryState::Recovered;
         changes.push(PartitionChange::Elected {
             leader: leader(after),
@@ -126,8 +127,8 @@ mod tests {
         ids.iter().copied().map(BrokerId).collect()
     }
 
-    /// Returns the kind of election if 1 led `{1,2,3}` with these in sync and eligible, and `leader` leads now. The
-    /// controller marks a leader that may lack records as recovering.
+    /// Returns the kind of election in which `leader` succeeds broker 1 on replicas `{1,2,3}`, given the ISR and the
+    /// ELR. The controller marks a leader that may be missing records as recovering.
     fn elects(isr: &[i32], eligible: &[i32], leader: i32) -> ElectionKind {
         let mut before = PartitionImage::new(ids(&[1, 2, 3]));
         (before.isr, before.eligible) = (ids(isr), ids(eligible));

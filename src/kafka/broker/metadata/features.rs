@@ -5,14 +5,14 @@ use retrial_types::SortedMap;
 
 use crate::config::NodeConfig;
 
-/// The levels of one feature.
+/// The supported levels of one feature.
 struct Feature {
     name: &'static str,
     min: i16,
-    /// The level of a new cluster. The broker has all that it stands for.
+    /// The level of a new cluster, which the broker implements fully.
     first: i16,
-    /// The level of Kafka 4.4, to which an operator may raise it. The levels after `first` only allow requests and
-    /// settings. The broker does not offer those that it lacks, or refuses them.
+    /// The level of Kafka 4.4, to which an operator can upgrade. Levels above `first` only enable requests and
+    /// settings; those that the broker does not implement are not advertised, or are rejected.
     max: i16,
 }
 
@@ -22,7 +22,7 @@ const FEATURES: [Feature; 7] = [
     Feature { name: "eligible.leader.replicas.version", min: 0, first: 1, max: 1 },
     Feature { name: TRANSACTION_VERSION, min: 0, first: 2, max: 2 },
     Feature { name: GROUP_VERSION, min: 0, first: 1, max: 1 },
-    // 2 allows topics for records that are given up (KIP-1191).
+    // 2 allows dead-letter topics for share groups (KIP-1191).
     Feature { name: SHARE_VERSION, min: 0, first: 1, max: 2 },
     // 1 allows AddRaftVoter and RemoveRaftVoter (KIP-853).
     Feature { name: "kraft.version", min: 0, first: 0, max: 1 },
@@ -36,7 +36,7 @@ pub(crate) const TRANSACTION_VERSION: &str = "transaction.version";
 /// `GroupVersion.FEATURE_NAME`. From level 1 on groups may use the protocol of KIP-848.
 const GROUP_VERSION: &str = "group.version";
 
-/// True if the node has the feature. Trials change no features, and always have the protocol of KIP-848.
+/// True if the node has the feature flag. Trials lack `group.version`: the KIP-848 protocol is always enabled there.
 fn has(node: &NodeConfig, name: &str) -> bool {
     match name {
         GROUP_VERSION => node.security.is_some(),
@@ -50,7 +50,7 @@ pub(crate) fn has_consumer_groups(node: &NodeConfig, levels: &SortedMap<String, 
     !has(node, GROUP_VERSION) || levels.get(GROUP_VERSION).is_some_and(|level| *level >= 1)
 }
 
-/// Returns the features with which a broker registers. In trials it supports no level after the first.
+/// Returns the feature ranges with which a broker registers. In trials the maximum is the initial level.
 pub(crate) fn supported_features(node: &NodeConfig) -> impl Iterator<Item = BrokerFeature> {
     FEATURES.iter().filter(|it| has(node, it.name)).filter_map(|it| {
         let max = if node.security.is_some() { it.max } else { it.first };
@@ -64,7 +64,7 @@ pub(crate) fn first_levels(node: &NodeConfig) -> impl Iterator<Item = (&'static 
     features.map(|it| (it.name, it.first))
 }
 
-/// Checks that this broker knows the levels of the cluster's features. The error names those that are newer.
+/// Checks that this broker supports the cluster's feature levels. The error lists those that are too high.
 pub(crate) fn check(levels: &SortedMap<String, i16>) -> Result<(), String> {
     let newer = levels.iter().filter_map(|(name, level)| {
         let known = FEATURES.iter().find(|known| known.name == name);

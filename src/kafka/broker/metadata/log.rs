@@ -1,6 +1,6 @@
 //! This node's copy of the metadata log, `__cluster_metadata-0`.
 //!
-//! The quorum's task writes it; others read what is committed of it.
+//! Only the quorum task writes it. Other components read its committed records.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -8,7 +8,7 @@ use retrial_log::PendingFlush;
 
 use crate::{events::Observer, prelude::*, runtime::runtime::Runtime};
 
-/// The pause between two flushes while another one is under way.
+/// The delay before retrying a flush while another one is in progress.
 const FLUSH_PAUSE: Duration = Duration::from_millis(1);
 
 /// This node's log of `__cluster_metadata`.
@@ -17,7 +17,7 @@ pub struct MetadataLog {
     runtime: Arc<Runtime>,
     pub events: Arc<dyn Observer>,
     log: Lock<Log>,
-    /// Where the log will start once a snapshot has replaced it.
+    /// The future log start offset, while a snapshot is being installed.
     next_start: AtomicI64,
 }
 
@@ -63,22 +63,21 @@ impl MetadataLog {
         done
     }
 
-    /// Returns the offset that the next start may rely on. Records before it are durable and committed, so nothing
-    /// removes them from the log again.
+    /// Returns the offset below which records are both durable and committed, so that the next start can rely on them.
     pub(crate) fn recovery_point(&self) -> Offset {
         let log = self.lock();
         log.recovery_point().min(log.high_watermark())
     }
 
-    /// Returns where the log starts, or is about to; `None` for an empty checkpoint entry.
+    /// Returns the log start offset to checkpoint, including a pending one; `None` if it is 0.
     ///
-    /// The checkpoint has it even if the segments' names tell it, because a power loss may bring removed segments back.
+    /// It is checkpointed even when the segment names imply it, because a power loss can bring deleted segments back.
     pub(crate) fn start_to_keep(&self) -> Option<Offset> {
         let start = self.lock().start_offset().0.max(self.next_start.load(Ordering::Relaxed));
         (start > 0).then_some(Offset(start))
     }
 
-    /// Notes that the log is about to be emptied, and to start there.
+    /// Records that the log is about to be truncated fully and to restart at `start`.
     pub(crate) fn will_start_at(&self, start: Offset) {
         self.next_start.store(start.0, Ordering::Relaxed);
     }

@@ -1,4 +1,4 @@
-//! The cluster's metadata, as this node knows it: the log, its image, and the parts that follow it.
+//! This node's view of the cluster metadata: the log, its image, snapshots and subscribers.
 
 pub(crate) mod decisions;
 pub(crate) mod features;

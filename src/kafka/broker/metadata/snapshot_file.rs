@@ -1,7 +1,7 @@
-//! The contents of a metadata snapshot: a header, the image as records, a footer (`RecordsSnapshotWriter`).
+//! The format of a metadata snapshot: a header, the image as records, and a footer (`RecordsSnapshotWriter`).
 //!
-//! Header and footer are control records in batches of their own; the footer says that the snapshot is whole. Offsets
-//! count within the snapshot, and all batches carry the epoch that it reaches.
+//! Header and footer are control records in their own batches; the footer proves that the snapshot is complete. Offsets
+//! start at 0 within the snapshot, and every batch carries the snapshot's epoch.
 
 use kafka_protocol::{
     messages::{SnapshotFooterRecord, SnapshotHeaderRecord},
@@ -13,7 +13,7 @@ use crate::prelude::*;
 
 /// Records in one batch (`SnapshotEmitter`).
 const BATCH_RECORDS: usize = 1024;
-/// About what one batch has at most (`KafkaRaftClient.MAX_BATCH_SIZE_BYTES`).
+/// The approximate size limit of a batch, in bytes (`KafkaRaftClient.MAX_BATCH_SIZE_BYTES`).
 const BATCH_LIMIT: usize = 8 << 20;
 /// `ControlRecordType.SNAPSHOT_HEADER` and `SNAPSHOT_FOOTER`.
 const HEADER: i16 = 3;
@@ -32,15 +32,15 @@ pub enum SnapshotError {
     NoFooter,
 }
 
-/// The image of a snapshot, and what its header says.
+/// A decoded snapshot.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Contents {
     pub image: Image,
-    /// When the last record that it stands for was appended.
+    /// The append time of the last log record that the snapshot covers.
     pub last_contained: Timestamp,
 }
 
-/// Batches one after the other, each at the offset where the last one ended.
+/// Writes batches with consecutive offsets.
 struct Writer {
     bytes: BytesMut,
     next: Offset,
@@ -84,7 +84,7 @@ fn encoded(message: &impl Encodable) -> Bytes {
     value.freeze()
 }
 
-/// The snapshot of `image`, which the records up to those of `epoch` add up to.
+/// Encodes a snapshot of `image`, whose last record has the given epoch and append time.
 pub(crate) fn encode(
     image: &Image,
     epoch: LeaderEpoch,
@@ -111,7 +111,7 @@ pub(crate) fn encode(
     bytes
 }
 
-/// The kind of a batch's control record, and the record; `None` for a batch of another kind.
+/// Returns the type and value of a batch's control record; `None` for a data batch.
 fn control(batch: &Batch) -> Option<(i16, Bytes)> {
     if !batch.header.attributes.is_control() {
         return None;
@@ -127,7 +127,7 @@ fn header(batch: &Batch) -> Option<Timestamp> {
     Some(Timestamp(header.last_contained_log_timestamp))
 }
 
-/// Reads a snapshot and checks that it is sound and whole.
+/// Decodes a metadata snapshot. Fails if a batch is corrupt or the header or footer is missing.
 pub fn decode(bytes: Bytes) -> Result<Contents, SnapshotError> {
     let length = bytes.len();
     let mut batches = Batches::new(bytes);
@@ -161,7 +161,7 @@ pub fn decode(bytes: Bytes) -> Result<Contents, SnapshotError> {
     if is_whole && position == length { Ok(contents) } else { Err(SnapshotError::NoFooter) }
 }
 
-/// When the last record that the snapshot stands for was appended, by its first batch.
+/// Reads the append time of the last covered record from the snapshot's first batch.
 pub(crate) fn last_contained(start: Bytes) -> Option<Timestamp> {
     header(&Batches::new(start).next()?.ok()?)
 }
@@ -237,7 +237,7 @@ mod tests {
             let mut damaged = bytes.to_vec();
             let at = at % damaged.len();
             damaged[at] ^= 1 << bit;
-            // Base offset and epoch stand before the checksum and tell nothing that is used.
+            // The checksum does not cover the base offset and the epoch, but neither is used.
             if let Ok(contents) = decode(Bytes::from(damaged)) {
                 prop_assert_eq!(contents.image, image(3));
             }

@@ -2,9 +2,9 @@
 
 use crate::prelude::*;
 
-/// The records loaded since the last snapshot, which this node or another has written.
+/// Tracks the metadata loaded since the last snapshot, whether written locally or fetched.
 ///
-/// Like Kafka's it is looked at when something was loaded: time alone makes no snapshot of what did not change.
+/// As in Kafka it is checked only after records were loaded, so unchanged metadata is never snapshotted again.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SnapshotSchedule {
     bytes: u64,
@@ -22,7 +22,7 @@ impl SnapshotSchedule {
         self.bytes += bytes;
     }
 
-    /// A snapshot was loaded: of what is in it none of this node's own is needed.
+    /// Resets the schedule after loading a snapshot, which already covers everything so far.
     pub(crate) fn snapshot_loaded(&mut self, now: Instant) {
         (self.bytes, self.since) = (0, now);
     }

@@ -1,8 +1,7 @@
-//! The metadata that this node has read: the committed records, the image that they add up to, and the image that the
-//! broker applies.
+//! This node's metadata: the committed log, the image loaded from it, and the image that the broker has applied.
 //!
-//! Reading follows the quorum's high watermark at once. Applying opens partitions and so waits for the disk; that is
-//! the work of `broker/publisher.rs`.
+//! Loading follows the quorum's high watermark immediately. Applying can lag, because it opens partitions and so waits
+//! for the disk; see `broker/publisher.rs`.
 
 use retrial_replica::{BrokerStanding, Brokers, KnownBroker};
 
@@ -19,39 +18,39 @@ use crate::{
 /// Bytes of the metadata log replayed at once.
 const REPLAY_BYTES: usize = 1 << 20;
 
-/// The metadata log, and the images that its records make.
+/// The metadata log and the images built from it.
 pub struct MetadataStore {
     pub log: Arc<MetadataLog>,
     node: BrokerId,
     state: Lock<Images>,
     committed: Signal<Offset>,
     published: Signal<Offset>,
-    /// The broker may apply its metadata, because the controller says that it has read its own registration.
+    /// Set when the controller reports that the broker has caught up. Only then may it apply metadata.
     pub caught_up: Signal<bool>,
     open: Signal<bool>,
     ended: Signal<bool>,
 }
 
-/// `published <= loaded.end`, and everything loaded is committed.
+/// Invariants: `published <= loaded.end`, and everything loaded is committed.
 struct Images {
     loaded: Loaded,
     applied: Arc<Image>,
-    /// Counts how often another image was applied.
+    /// Incremented whenever the applied image changes.
     version: u64,
     snapshots: SnapshotSchedule,
 }
 
-/// The committed records that this node has read, and the image that they add up to.
+/// The metadata image built from the committed records replayed so far.
 #[derive(Clone)]
 #[allow(missing_docs)]
 pub struct Loaded {
     pub image: Arc<Image>,
-    /// Records before it are in the image.
+    /// The offset after the last record in the image.
     pub end: Offset,
-    /// The epoch of the last of them, and when it was appended.
+    /// The leader epoch of the last record.
     pub epoch: LeaderEpoch,
     pub last_appended: Timestamp,
-    /// True if there ever was a topic. All may be deleted.
+    /// True if a topic was ever created, even if all have since been deleted.
     pub has_had_topics: bool,
 }
 
@@ -68,7 +67,7 @@ impl Default for Loaded {
 }
 
 impl Loaded {
-    /// No snapshot is made before the cluster has had its first topics, so there were some.
+    /// No snapshot is taken before the initial topics exist, so a snapshot implies `has_had_topics`.
     fn of_snapshot(id: OffsetAndEpoch, contents: Contents) -> Self {
         Loaded {
             image: Arc::new(contents.image),
@@ -79,14 +78,14 @@ impl Loaded {
         }
     }
 
-    /// Applies the records, and reports what each of them changes.
+    /// Applies the record batches to the image, and calls `report` with the offset and events of each relevant record.
     pub fn replay(&mut self, batches: Bytes, mut report: impl FnMut(Offset, Vec<Event>)) {
         for batch in Batches::new(batches).flatten() {
             if batch.header.last_offset() >= self.end {
                 self.epoch = batch.header.leader_epoch;
                 self.last_appended = batch.header.max_timestamp;
             }
-            // Control records are the quorum's own.
+            // Control records belong to the Raft layer.
             if batch.header.last_offset() < self.end || batch.header.attributes.is_control() {
                 self.end = self.end.max(batch.header.next_offset());
                 continue;
@@ -95,7 +94,7 @@ impl Loaded {
             for (index, record) in records.enumerate() {
                 let value = record.value.as_deref().unwrap_or_default();
                 match MetadataRecord::decode(value) {
-                    // The image stays the same one, so that no part looks for changes.
+                    // Keep the same `Arc`, so that subscribers need not look for changes.
                     Ok(MetadataRecord::NoOp) => {}
                     Ok(record) => {
                         let image = Arc::make_mut(&mut self.image);
@@ -133,12 +132,12 @@ impl MetadataStore {
         }
     }
 
-    /// Returns the image that the broker applies.
+    /// Returns the image that the broker has applied or is applying.
     pub fn applied_image(&self) -> Arc<Image> {
         Arc::clone(&self.state.lock().applied)
     }
 
-    /// Returns the image of all committed records that this node has read. The broker may not have applied them yet.
+    /// Returns the image of all committed records loaded so far, which may be ahead of the applied one.
     pub fn committed_image(&self) -> Arc<Image> {
         Arc::clone(&self.state.lock().loaded.image)
     }
@@ -148,7 +147,7 @@ impl MetadataStore {
         self.state.lock().version
     }
 
-    /// Replaces the applied image. Returns the one before.
+    /// Replaces the applied image and returns the previous one.
     pub fn apply(&self, image: &Arc<Image>) -> Arc<Image> {
         let mut state = self.state.lock();
         if !Arc::ptr_eq(&state.applied, image) {
@@ -157,10 +156,10 @@ impl MetadataStore {
         std::mem::replace(&mut state.applied, Arc::clone(image))
     }
 
-    /// Notes that all records before `offset` are committed.
+    /// Marks all records before `offset` as committed.
     pub fn commit(&self, offset: Offset) {
         let offset = self.log.lock().set_high_watermark(offset);
-        // The records of a snapshot are committed, even before the quorum says so.
+        // Never move back: a loaded snapshot is committed even if the high watermark has not reached it yet.
         self.committed.set(offset.max(self.committed.get()));
     }
 
@@ -168,7 +167,7 @@ impl MetadataStore {
         self.committed.get()
     }
 
-    /// Waits until more is committed than `seen`.
+    /// Waits until the committed offset has advanced past `seen`.
     pub async fn wait_for_more_than(&self, seen: Offset) {
         self.committed.wait_for(|end| end != seen).await;
     }
@@ -203,10 +202,10 @@ impl MetadataStore {
         }
     }
 
-    /// Loads a snapshot, if it has more records than are loaded.
+    /// Loads a snapshot, unless the loaded image is at least as recent.
     pub fn load_snapshot(&self, now: Instant, id: OffsetAndEpoch, contents: Contents) {
         let mut state = self.state.lock();
-        // `kafka-storage format` writes a snapshot of offset 0, which has the levels of features.
+        // `kafka-storage format` writes a bootstrap snapshot at offset 0, with the feature levels.
         let is_first = state.loaded.end == Offset(0);
         if id.offset <= state.loaded.end && !is_first {
             return;
@@ -217,8 +216,8 @@ impl MetadataStore {
         self.committed.set(id.offset.max(self.committed.get()));
     }
 
-    /// Returns the records that a snapshot shall be made of, if it is time for one. A cluster that has initial topics
-    /// makes none before it has created them, because a snapshot does not tell whether there were topics before it.
+    /// Returns the state to snapshot, if a snapshot is due. None is taken before the initial topics are created,
+    /// because a snapshot cannot record whether the cluster ever had topics.
     pub fn due_snapshot(
         &self,
         now: Instant,
@@ -234,13 +233,13 @@ impl MetadataStore {
         Some(state.loaded.clone())
     }
 
-    /// Notes that the snapshot is on the disk, or is not needed.
+    /// Records that the pending snapshot has been written or skipped.
     pub fn snapshot_written(&self) {
         self.state.lock().snapshots.written();
     }
 
-    /// Returns the offset of the last record that the controller shall take for read: the last one that the broker has
-    /// applied or, before it has applied any, the last one that it has loaded.
+    /// Returns the metadata offset to report in heartbeats: that of the last applied record or, before any has been
+    /// applied, of the last loaded one.
     pub fn last_read(&self) -> Offset {
         let published = self.published.get();
         let end = if published > Offset(0) { published } else { self.state.lock().loaded.end };
@@ -256,19 +255,19 @@ impl MetadataStore {
         self.published.get()
     }
 
-    /// Notes that the broker has applied all records before `end`. Returns the end before.
+    /// Records that everything before `end` has been applied. Returns the previous value.
     pub fn set_published(&self, end: Offset) -> Offset {
         self.published.set(end)
     }
 
-    /// Lets clients in.
+    /// Starts serving clients.
     pub fn open(&self) {
         if !self.open.get() {
             self.open.set(true);
         }
     }
 
-    /// Waits until the broker has applied everything that it knows to be committed now.
+    /// Waits until the broker has applied everything that is currently known to be committed.
     pub async fn wait_until_applied(&self) {
         let committed = self.committed.get();
         self.published.wait_for(|end| end >= committed).await;
@@ -276,16 +275,16 @@ impl MetadataStore {
 
     /// Waits until the broker serves clients.
     ///
-    /// By then it has applied metadata in which it is unfenced and the initial topics exist, because a faster client
-    /// might create them otherwise. Kafka lets clients in before the broker is unfenced.
+    /// That requires applied metadata in which the broker is unfenced and the initial topics exist; otherwise an early
+    /// client could auto-create them. Kafka accepts clients before the broker is unfenced.
     pub async fn wait_until_open(&self) {
         self.open.wait_for(|is_open| is_open).await;
     }
 
-    /// Waits until the broker has applied metadata of which that is true.
+    /// Waits until the broker has applied an image that satisfies the predicate.
     pub async fn wait_until(&self, is_so: impl Fn(&Image) -> bool) {
         self.published.wait_for(|end| end > Offset(0) && is_so(&self.applied_image())).await;
-        // The image is replaced before the partitions follow it.
+        // The image is swapped before the subscribers have applied it.
         self.wait_until_applied().await;
     }
 
@@ -294,17 +293,17 @@ impl MetadataStore {
         self.published.wait_for(|end| end > Offset(0)).await;
     }
 
-    /// Notes that the publisher has ended.
+    /// Records that the publisher has stopped.
     pub fn end(&self) {
         self.ended.set(true);
     }
 
-    /// Waits until the publisher has ended and opens no log any more.
+    /// Waits until the publisher has stopped and so will open no more logs.
     pub async fn wait_for_end(&self) {
         self.ended.wait_for(|ended| ended).await;
     }
 
-    /// Returns where a registered broker can be reached.
+    /// Returns the endpoint of a registered broker.
     pub fn endpoint(&self, id: BrokerId) -> Option<BrokerEndpoint> {
         let image = self.applied_image();
         let registration = image.broker(id)?;
@@ -314,13 +313,13 @@ impl MetadataStore {
         Some(BrokerEndpoint { id, advertised, rack: registration.rack.clone() })
     }
 
-    /// Returns the leader that clients are told: a registered one, fenced or not
+    /// Returns the leader to report to clients, provided that it is registered, even if fenced
     /// (`KRaftMetadataCache.getAliveEndpoint`).
     pub fn leader_for_clients(&self, partition: &PartitionImage) -> Option<BrokerId> {
         Some(partition.leader).filter(|leader| self.broker(*leader).is_some())
     }
 
-    /// Returns the replicas that cannot be reached now.
+    /// Returns the replicas whose broker is unregistered or fenced, or whose log directory is offline.
     pub fn offline_replicas(&self, partition: &PartitionImage) -> Vec<BrokerId> {
         let image = self.applied_image();
         let offline = partition.replicas.iter().copied().filter(|&id| {

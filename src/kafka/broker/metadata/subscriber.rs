@@ -1,19 +1,19 @@
-//! Parts of the broker that follow the metadata (`MetadataPublisher`).
+//! The interface through which components apply metadata changes.
 
 use crate::prelude::*;
 
-/// Two images that the broker applies one after the other.
+/// Two consecutive applied images.
 pub struct ImageChange {
     pub before: Arc<Image>,
     pub after: Arc<Image>,
-    /// The offset after the last record of the metadata log in `after`.
+    /// The offset after the last metadata record in `after`.
     pub end: Offset,
     /// True for the first image that this process applies.
     pub is_first: bool,
 }
 
-/// A part of the broker that follows the metadata (`MetadataPublisher`).
+/// A component that reacts to metadata changes (`MetadataPublisher`).
 pub(crate) trait Subscriber: Send + Sync {
-    /// Brings the part up to the new image.
+    /// Updates the component to the new image. An error stops the node.
     fn apply<'a>(&'a self, change: &'a ImageChange) -> BoxFuture<'a, Result<(), LogError>>;
 }

@@ -1,4 +1,4 @@
-//! Tells a follower's fetch session which of its idle partitions have changed (`idle`).
+//! Notifies a follower's fetch session of changes to its idle partitions; see `idle`.
 
 use std::sync::atomic::Ordering;
 
@@ -14,14 +14,14 @@ pub struct ChangeList {
 
 #[derive(Default)]
 struct Changed {
-    /// By their index in the session.
+    /// Their indexes in the session.
     partitions: Vec<usize>,
-    /// The session's request that waits for changes.
+    /// The session's waiting request.
     waiter: Weak<Waiter>,
 }
 
 impl IdleFollower {
-    /// Puts the partition on the list.
+    /// Adds the partition to the session's list, once.
     pub(super) fn tell(&mut self) {
         if !std::mem::replace(&mut self.is_told, true) {
             self.changes.changed.lock().partitions.push(self.index);
@@ -30,7 +30,7 @@ impl IdleFollower {
 }
 
 impl ChangeList {
-    /// Notes the time of a request. The partitions that it read know of it already.
+    /// Records the time of a request, on behalf of the idle partitions that it skips.
     pub(crate) fn asked_at(&self, now: Instant) {
         self.asked.store(now.as_nanos(), Ordering::Relaxed);
     }
@@ -39,7 +39,7 @@ impl ChangeList {
         Instant::from_nanos(self.asked.load(Ordering::Relaxed))
     }
 
-    /// Wakes the request when followers are woken next.
+    /// Registers the request to wake when an idle partition wakes its followers.
     pub(crate) fn wait_with(&self, waiter: &Arc<Waiter>) {
         self.changed.lock().waiter = Arc::downgrade(waiter);
     }
@@ -59,12 +59,12 @@ impl ChangeList {
     }
 }
 
-/// A follower that knows everything of the partition, and its last fetch.
+/// A follower that is fully up to date on a partition, and its last fetch.
 pub struct IdleFollower {
     pub(super) fetch: FollowerFetch,
     pub(super) changes: Arc<ChangeList>,
     /// The index of the partition in the session.
     pub(super) index: usize,
-    /// True if the list has the partition already.
+    /// True if the partition is already in the list.
     pub(super) is_told: bool,
 }

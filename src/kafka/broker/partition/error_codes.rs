@@ -1,4 +1,4 @@
-//! Errors of the log as Kafka's error codes.
+//! Maps log errors to Kafka error codes.
 
 use retrial_log::{AppendError, ReadError};
 use retrial_protocol::ResponseError;
@@ -18,7 +18,7 @@ pub(crate) fn of_append(error: &AppendError) -> ResponseError {
         AppendError::RefusedRecords { for_timestamp: true, .. } => ResponseError::InvalidTimestamp,
         AppendError::RefusedRecords { .. } => ResponseError::InvalidRecord,
         AppendError::InvalidRecord(_) => ResponseError::InvalidRecord,
-        // Only a follower's append can fail so, and that has no answer.
+        // Only a follower's append fails this way, and it has no client to respond to.
         AppendError::UnexpectedOffset { .. } | AppendError::Unreadable(_) => {
             ResponseError::UnknownServerError
         }

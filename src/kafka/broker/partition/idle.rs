@@ -1,9 +1,9 @@
-//! Followers that know everything of a partition.
+//! Skips the partitions on which a follower is fully up to date.
 //!
-//! A follower asks for all its partitions again and again, and most have nothing new. Such a partition is idle: the
-//! follower's fetch session skips it until the partition reports a change to the session's [`ChangeList`]. The leader
-//! must still know when the follower asked last, because that decides about the ISR. The list has the time for all
-//! partitions at once, and a partition tells it to its replica before the replica decides anything.
+//! A follower fetches all of its partitions continuously, and most have nothing new. Such a partition is idle: the
+//! follower's fetch session skips it until it reports a change to the session's [`ChangeList`]. The leader still needs
+//! the time of the follower's last fetch to maintain the ISR. The list stores that time once for all partitions, and a
+//! partition passes it to its replica before every other input.
 
 use crate::partition::{
     change_list::{ChangeList, IdleFollower},
@@ -13,8 +13,8 @@ use crate::partition::{
 use crate::prelude::*;
 
 impl PartitionState {
-    /// Ends the idleness of the partition for a follower whose fetch names it. Another session than that of `changes`,
-    /// which the follower may still use, must look again.
+    /// Marks the partition as active for a follower that fetches it. If it was idle in a session other than that of
+    /// `changes`, that session is notified, because the follower may still use it.
     pub fn end_idleness(&mut self, follower: BrokerId, changes: &Arc<ChangeList>) {
         self.idle.retain_mut(|idle| {
             let stays = idle.fetch.follower != follower;
@@ -25,7 +25,7 @@ impl PartitionState {
         });
     }
 
-    /// Tells the replica when its idle followers asked last.
+    /// Passes the last fetch time of each idle follower to the replica.
     pub fn note_idle_followers(&mut self, partition: &Partition) {
         let PartitionState { log, replica, idle, .. } = self;
         for IdleFollower { fetch, changes, .. } in idle {
@@ -34,7 +34,7 @@ impl PartitionState {
     }
 }
 
-/// Tells the replica when the follower asked last. Returns false if that fetch may have another effect.
+/// Passes the follower's last fetch time to the replica. Returns false if repeating the fetch could have other effects.
 fn note(
     partition: &Partition,
     log: &Log,
@@ -48,8 +48,9 @@ fn note(
 }
 
 impl Partition {
-    /// Marks the partition as idle for a follower that was told this high watermark and log start. Returns false if its session
-    /// must look again: there is more to tell, or a further fetch may have an effect.
+    /// Marks the partition as idle for a follower that was last sent the high watermark and log start offset in `told`.
+    /// Returns false if the session must keep reading it: the follower is out of date, or another fetch could have an
+    /// effect.
     pub fn mark_idle_for(
         &self,
         fetch: FollowerFetch,
@@ -75,7 +76,7 @@ impl Partition {
         true
     }
 
-    /// Tells the sessions for which the partition is idle that it has changed. Their requests go on waiting.
+    /// Reports a change to the sessions in which the partition is idle, without waking their requests.
     pub fn report_change(&self) {
         let mut state = self.lock();
         if !state.idle.is_empty() {
@@ -83,7 +84,7 @@ impl Partition {
         }
     }
 
-    /// Wakes followers' requests, and first the one that waits longest.
+    /// Wakes the followers' fetches, longest-waiting first.
     pub fn wake_followers(&self) {
         let mut waiting = Vec::new();
         self.followers.take(|waiter| waiting.push(waiter));

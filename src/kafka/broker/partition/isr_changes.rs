@@ -1,17 +1,17 @@
-//! ISR changes that leaders on this broker want, until the controller is asked for them.
+//! The queue of ISR changes that this broker's leaders propose to the controller.
 
 use retrial_replica::AlterPartition;
 
 use crate::prelude::*;
 
-/// The changes that no request has taken yet, in order.
+/// The changes not yet sent in an AlterPartition request, in order.
 #[derive(Default)]
 pub struct IsrChanges {
     wanted: Lock<Vec<IsrChange>>,
     more: Notify,
 }
 
-/// An ISR for which the leader of a partition wants to ask the controller.
+/// A new ISR that a partition's leader proposes.
 pub struct IsrChange {
     pub id: TopicPartition,
     pub topic_id: Uuid,

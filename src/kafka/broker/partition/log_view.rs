@@ -1,10 +1,10 @@
-//! A log as its replica sees it.
+//! Adapts a log to the interface of the replica state machine.
 
 use retrial_replica::LogView;
 
 use crate::prelude::*;
 
-/// A log as its replica sees it.
+/// A read-only view of a log, for its replica.
 pub struct ReplicaLog<'a>(pub &'a Log);
 
 impl LogView for ReplicaLog<'_> {
@@ -29,7 +29,7 @@ impl LogView for ReplicaLog<'_> {
     }
 
     fn min_insync_replicas(&self) -> usize {
-        // At least 1, as the table of settings has it.
+        // The settings table guarantees at least 1.
         usize::try_from(self.0.config().min_insync_replicas).unwrap_or(1)
     }
 

@@ -1,4 +1,4 @@
-//! One partition on this broker: its log and its replica, the requests that wait for it, and when its log is flushed.
+//! One partition on this broker: its log, its replica, its waiting requests, and flushing.
 
 use retrial_events::TransactionPart;
 use std::{
@@ -16,7 +16,7 @@ use crate::{
     runtime::waiters::Waiters,
 };
 
-/// The pause between two flushes while another one is under way.
+/// The delay before retrying a flush while another one is in progress.
 const FLUSH_PAUSE: Duration = Duration::from_millis(1);
 
 /// This broker's replica of a partition, with its log.
@@ -27,36 +27,36 @@ pub struct Partition {
     pub waiters: Waiters,
     /// Followers' fetches, which wait for the log end.
     pub followers: Waiters,
-    /// True if the log cannot be read to its end. It is not cleaned again before the next start.
+    /// True if the cleaner found the log unreadable. It is not cleaned again until the next restart.
     pub is_unreadable: AtomicBool,
     pub shared: Arc<Shared>,
     state: Lock<PartitionState>,
-    /// Counts how often the state was open to changes.
+    /// Counts mutable accesses to the state.
     mutations: AtomicU64,
-    /// The topic was deleted, or this broker is no replica any more: nothing may be read or written.
+    /// Set when the topic is deleted or the replica is reassigned. No reads or writes are allowed afterwards.
     retired: AtomicBool,
-    /// True if the disk queue has a flush of this log.
+    /// True while a flush of this log is on the disk queue.
     is_flush_queued: AtomicBool,
     /// Runs when the high watermark moves next.
     on_high_watermark: Lock<Option<BoxFuture<'static, ()>>>,
     itself: Weak<Partition>,
 }
 
-/// The log and the replica are locked together, because the replica's decisions hold for the log as it is then.
+/// The log and the replica share one lock, because the replica's effects are valid only for the log state that it saw.
 pub struct PartitionState {
     pub log: Log,
     pub replica: Replica,
     /// The number of assigned replicas.
     pub replicas: usize,
-    /// Counts how often this broker became a follower. A write of an earlier term cannot be acknowledged.
+    /// Incremented each time this broker becomes a follower. A write from an earlier term cannot be acknowledged.
     pub term: u64,
-    /// The replica's effects; empty between two inputs, and kept to save the allocation.
+    /// A reusable buffer for the replica's effects; empty between inputs.
     pub effects: Vec<Effect>,
-    /// Up to one for each follower.
+    /// At most one entry per follower.
     pub idle: Vec<IdleFollower>,
 }
 
-/// The locked state of a partition. It notes when somebody may have changed the state.
+/// A lock guard for a partition's state that counts mutable accesses.
 pub struct StateGuard<'a> {
     state: MutexGuard<'a, PartitionState>,
     mutations: &'a AtomicU64,
@@ -94,7 +94,7 @@ impl DerefMut for LogGuard<'_> {
     }
 }
 
-/// A batch in the leader's log.
+/// A batch that was appended to the leader's log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Written {
     pub info: AppendInfo,
@@ -103,7 +103,7 @@ pub struct Written {
 }
 
 impl Written {
-    /// Returns the high watermark from which on the batch is committed.
+    /// Returns the high watermark at which the batch is committed.
     pub fn required(&self) -> Offset {
         self.info.last_offset + 1
     }
@@ -112,7 +112,7 @@ impl Written {
 /// Why a batch was not written.
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
-    /// The replica does not lead, or too few replicas are in sync.
+    /// This broker is not the leader, or too few replicas are in sync.
     #[error("{0}")]
     Refused(ResponseError),
     #[error(transparent)]
@@ -172,28 +172,28 @@ impl Partition {
         StateGuard { state, mutations: &self.mutations }
     }
 
-    /// Returns a number that changes with the log and the replica. Who has locked them knows the number for what it
-    /// sees.
+    /// Returns a counter that changes whenever the log or the replica may have. Read under the lock, it identifies the
+    /// state that the caller sees.
     pub fn mutations(&self) -> u64 {
         self.mutations.load(Ordering::Relaxed)
     }
 
-    /// Takes the same lock, and shows the log alone.
+    /// Takes the partition's lock, and exposes only the log.
     pub fn log(&self) -> LogGuard<'_> {
         LogGuard(self.lock())
     }
 
-    /// Returns what the replica decides by, as it is now.
+    /// Returns the replica's current inputs: time, log and brokers.
     pub fn replica_context<'a>(&'a self, log: &'a ReplicaLog<'_>) -> ReplicaContext<'a> {
         self.shared.replica_context(log)
     }
 
-    /// True if the topic was deleted, or this broker is no replica any more.
+    /// True if the topic was deleted or the replica was reassigned to another broker.
     pub fn is_retired(&self) -> bool {
         self.retired.load(Ordering::Relaxed)
     }
 
-    /// Ends the partition. Nothing is appended after this, and all waiting requests look again.
+    /// Takes the partition out of service: rejects further appends and wakes all waiting requests.
     pub fn retire(&self) {
         let mut log = self.log();
         self.retired.store(true, Ordering::Relaxed);
@@ -203,7 +203,7 @@ impl Partition {
         self.wake_followers();
     }
 
-    /// Runs the job on the disk queue when the high watermark moves next. Replaces a job that waits already.
+    /// Queues the job on the disk queue when the high watermark next moves. Replaces any pending job.
     pub fn on_high_watermark(&self, job: impl Future<Output = ()> + Send + 'static) {
         *self.waiting_job() = Some(Box::pin(job));
     }
@@ -218,8 +218,8 @@ impl Partition {
         self.on_high_watermark.lock()
     }
 
-    /// Appends a batch as the leader. Returns once it is as durable as the topic's settings ask for, and visible as far
-    /// as replication allows. That is what `acks=1` means.
+    /// Appends a batch as the leader, with the semantics of `acks=1`: returns once the batch is as durable as the
+    /// topic's configuration requires, and as visible as replication allows.
     pub async fn append(
         &self,
         records: &Bytes,
@@ -241,8 +241,8 @@ impl Partition {
         Ok(written)
     }
 
-    /// Does the first half of an append for a part of the broker, whose batches are short: the batch is in the log, and no
-    /// client may know of it yet.
+    /// The synchronous first half of an append, for the broker's own small batches. The batch is in the log but must
+    /// not be acknowledged before [`Self::settle`].
     pub fn write(
         &self,
         records: &Bytes,
@@ -254,20 +254,20 @@ impl Partition {
         self.write_checked(CheckedBatch::new(records, origin, &config, now), acks)
     }
 
-    /// Returns the topic's settings, if the log takes a batch.
+    /// Checks that an append is allowed, and returns the topic's configuration.
     fn topic_config(&self, acks: RequiredAcks) -> Result<Arc<TopicConfig>, WriteError> {
         let state = self.lock();
         self.check_append(&state, acks)?;
         Ok(Arc::clone(state.log.config()))
     }
 
-    /// Returns the leader epoch of a new batch, or why there can be none.
+    /// Checks that an append is allowed, and returns the leader epoch for the batch.
     fn check_append(
         &self,
         state: &PartitionState,
         acks: RequiredAcks,
     ) -> Result<LeaderEpoch, WriteError> {
-        // The log is closed, or about to be. A later batch would not be synced.
+        // The log is closed or closing, so a later batch would never be synced.
         let closed = match (self.shared.context.shutdown.is_stopping(), self.is_retired()) {
             (true, _) => Some("the broker is stopping"),
             (_, true) => Some("it is no partition of this broker's any more"),
@@ -310,7 +310,7 @@ impl Partition {
         Ok(Written { info, term })
     }
 
-    /// Reports a batch that the log does not take.
+    /// Reports a rejected batch, and stops the node on a storage error.
     fn refused(&self, error: AppendError) -> WriteError {
         if let AppendError::Log(error) = &error {
             self.shared.context.fail(error);
@@ -319,8 +319,8 @@ impl Partition {
         error.into()
     }
 
-    /// Does the second half of an append: syncs if the topic's settings ask for it, then shows the batch as far as it
-    /// is committed by that.
+    /// The second half of an append: syncs if the topic's configuration requires it, then lets the high watermark
+    /// advance.
     pub async fn settle(&self, written: &Written) -> Result<(), LogError> {
         if written.info.must_flush {
             self.flush().await
@@ -353,7 +353,7 @@ impl Partition {
         self.shared.context.events.observe(Event::Log { partition: self.id.clone(), change });
     }
 
-    /// Lets the disk queue flush the log if that is due.
+    /// Queues a flush on the disk queue if one is due.
     pub fn schedule_flush(&self) {
         if self.log().needs_flush() && !self.is_flush_queued.swap(true, Ordering::Relaxed) {
             let partition = Weak::clone(&self.itself);
@@ -369,7 +369,7 @@ impl Partition {
         self.is_flush_queued.store(false, Ordering::Relaxed);
         let pending = self.log().due_flush();
         if let Some(pending) = pending {
-            // The flush reports its errors itself.
+            // `finish_flush` reports its own errors.
             let _ = self.finish_flush(pending).await;
         }
     }
@@ -394,10 +394,10 @@ impl Partition {
                 let upto = upto.min(self.log().synced_end());
                 self.observe(LogChange::Flushed { upto });
                 self.acknowledged_end_moved();
-                // There may be new epochs since the file of epochs was written.
+                // Epochs may have been added since `leader-epoch-checkpoint` was written.
                 self.schedule_flush();
             }
-            // Its directory may have gone with its topic meanwhile.
+            // The topic's directory may have been deleted during the flush.
             Err(_) if self.is_retired() => {}
             Err(error) => context.fail(error),
         }
@@ -411,8 +411,8 @@ impl Partition {
         self.flush_until(Log::is_durable).await
     }
 
-    /// Flushes until enough is durable. One flush may not do, because another one may be writing the file of epochs, or
-    /// may have been dropped while it did.
+    /// Flushes until `is_enough` holds. One flush may not suffice: another may be writing `leader-epoch-checkpoint`, or
+    /// may have been cancelled while doing so.
     pub async fn flush_until(&self, is_enough: impl Fn(&Log) -> bool) -> Result<(), LogError> {
         while !is_enough(&self.log()) {
             self.flush().await?;
@@ -423,11 +423,11 @@ impl Partition {
         Ok(())
     }
 
-    /// Stores a recovery point that is not beyond the end of the truncated log, before `leader-epoch-checkpoint` loses
-    /// the epochs that were cut off.
+    /// After a truncation, checkpoints a recovery point no higher than the new log end, before the truncated epochs are
+    /// removed from `leader-epoch-checkpoint`.
     ///
-    /// A power loss may bring the removed records back, whole segments of them, and the next start must read them
-    /// again. Kafka stores the recovery points within the truncation (`LogManager.truncateTo`).
+    /// A power loss can bring the truncated records back, even whole segments, and the next start must then recover
+    /// them. Kafka checkpoints the recovery points as part of the truncation (`LogManager.truncateTo`).
     async fn store_truncation(&self) -> Result<(), LogError> {
         let truncations = &self.shared.truncations;
         truncations.correct_cleaned().await;

@@ -37,12 +37,12 @@ impl Partitions {
         }
     }
 
-    /// Returns them by topic and number.
+    /// Returns all partitions, sorted by topic and index.
     pub fn all(&self) -> Vec<Arc<Partition>> {
         self.lock().values().flat_map(SortedMap::values).cloned().collect()
     }
 
-    /// Lets each log forget the producers that were idle for `producer.id.expiration.ms`.
+    /// Removes from each log the producers that have been idle for `producer.id.expiration.ms`.
     pub fn expire_producers(&self, now: WallTime) {
         for partition in self.all() {
             partition.log().remove_expired_producers(now);

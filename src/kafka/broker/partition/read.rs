@@ -1,4 +1,5 @@
-//! Reads one partition for a client or a follower: the replica says how far, and the log finds the records.
+//! Reads one partition for a consumer or a follower. The replica determines the upper bound, and the log locates the
+//! records.
 
 use retrial_log::AbortedTransaction;
 use retrial_protocol::batch::HEADER_LEN;
@@ -26,27 +27,27 @@ pub(crate) enum Reader {
     },
     Client {
         from: ReadFrom,
-        /// Empty if the client does not say, or the broker shall not choose a near replica.
+        /// Empty if the client sent no rack or rack-aware reads are disabled.
         rack: String,
         isolation: IsolationLevel,
     },
 }
 
-/// A client's request for a partition.
+/// The per-partition fields of a Fetch request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FetchParams {
     pub fetch_offset: i64,
     pub max_bytes: i32,
-    /// -1 for a client that does not say.
+    /// -1 if the client does not send it.
     pub current_leader_epoch: i32,
-    /// -1 for a client that does not say.
+    /// -1 if the client does not send it.
     pub last_fetched_epoch: i32,
-    /// Where a follower's log starts; -1 for others.
+    /// The follower's log start offset; -1 for a consumer.
     pub log_start_offset: i64,
 }
 
 impl FetchParams {
-    /// Returns the request as the leader's replica takes it.
+    /// Converts the parameters to the replica's input for a follower fetch.
     pub(crate) fn of_follower(
         &self,
         follower: BrokerId,
@@ -63,39 +64,39 @@ impl FetchParams {
     }
 }
 
-/// The replica learns of a follower's fetch at the first look only.
+/// Which read of a request this is. Only the first one updates the follower's state on the leader.
 #[derive(Clone, Copy)]
 pub(crate) enum Look<'a> {
-    /// For the session with these changes.
+    /// Carries the change list of the request's session.
     First(&'a Arc<ChangeList>),
     Again,
 }
 
-/// The answer for a partition, and where its records lie.
+/// The result of reading a partition. The records stay in the segment file.
 pub struct PartitionRead {
     pub error: Option<ResponseError>,
-    /// -1 with an error.
+    /// -1 on error.
     pub high_watermark: Offset,
-    /// -1 with an error.
+    /// -1 on error.
     pub last_stable: Offset,
-    /// -1 with an error.
+    /// -1 on error.
     pub log_start: Offset,
     /// The transactions whose records a `read_committed` reader must skip; `None` for other readers.
     pub aborted: Option<Vec<AbortedTransaction>>,
     pub redirect: Option<Redirect>,
-    /// The present leader, with an error that says that this broker is not it.
+    /// The leader hint that accompanies a stale-leader error (KIP-951).
     pub leader: Option<(BrokerId, LeaderEpoch)>,
     pub records: Option<Slice>,
-    /// True if there are records that a throttled follower must come back for.
+    /// True if records were withheld because the follower is throttled.
     pub is_throttled: bool,
 }
 
-/// Where a reader must go instead of getting records.
+/// What a reader gets instead of records.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Redirect {
-    /// The reader's last epoch ended here.
+    /// The reader's log has diverged: `epoch` ends at `end` on this replica.
     Diverging { epoch: LeaderEpoch, end: Offset },
-    /// A nearer replica (KIP-392).
+    /// The preferred read replica (KIP-392).
     ReadFrom(BrokerId),
 }
 
@@ -104,7 +105,7 @@ impl PartitionRead {
         PartitionRead { error: Some(error), ..PartitionRead::nothing() }
     }
 
-    /// An answer without anything, to fill in.
+    /// An empty result, with all offsets -1.
     pub(crate) fn nothing() -> Self {
         PartitionRead {
             error: None,
@@ -119,14 +120,14 @@ impl PartitionRead {
         }
     }
 
-    /// True if there is more to answer than records.
+    /// True if the result has an error or a redirect, which must be sent without delay.
     pub(crate) fn is_news(&self) -> bool {
         self.error.is_some() || self.redirect.is_some()
     }
 }
 
 impl Partition {
-    /// Finds the records that the reader may see, up to `limit` bytes. They stay in their file.
+    /// Locates up to `limit` bytes of records that the reader may see, without copying them.
     pub(crate) fn read(
         &self,
         reader: &Reader,
@@ -157,7 +158,7 @@ impl Partition {
         }
     }
 
-    /// Returns a number that changes with everything that a fetch of this reader could show.
+    /// Returns a counter that changes whenever this reader's fetch could return something different.
     pub(crate) fn changes_for(&self, reader: &Reader) -> u64 {
         match reader {
             Reader::Follower { .. } => self.followers.wakes() + self.waiters.wakes(),
@@ -165,7 +166,7 @@ impl Partition {
         }
     }
 
-    /// Returns the requests among which a fetch of this reader waits.
+    /// Returns the wait list for this reader's fetches.
     pub(crate) fn waiters_for(&self, reader: &Reader) -> &Waiters {
         match reader {
             Reader::Follower { .. } => &self.followers,
@@ -182,12 +183,12 @@ pub(crate) fn visibility(isolation: IsolationLevel, log: &Log) -> Visibility {
     }
 }
 
-/// Reads an epoch of a request; -1 means none.
+/// Decodes a leader epoch in a request, where -1 means none.
 pub(crate) fn known_epoch(epoch: i32) -> Option<LeaderEpoch> {
     (epoch >= 0).then_some(LeaderEpoch(epoch))
 }
 
-/// One look at one partition.
+/// One read of one partition.
 struct Reading<'a> {
     partition: &'a Partition,
     ask: &'a FetchParams,
@@ -196,7 +197,7 @@ struct Reading<'a> {
 }
 
 impl Reading<'_> {
-    /// Looks for the records before the replica learns of the fetch, because that may raise the high watermark.
+    /// Locates the records before passing the fetch to the replica, which may advance the high watermark.
     fn for_follower(
         &self,
         state: &mut PartitionState,
@@ -241,7 +242,7 @@ impl Reading<'_> {
         (found, deferred)
     }
 
-    /// True if the follower gets no records now. One in sync always does, or it would leave the ISR
+    /// True if the replication quota withholds records. An in-sync follower is exempt, or it would drop out of the ISR
     /// (`ReplicaManager.shouldLeaderThrottle`).
     fn is_throttled(&self, state: &PartitionState, follower: BrokerId) -> bool {
         let Shared { context, quotas, .. } = &*self.partition.shared;
@@ -307,8 +308,7 @@ impl Reading<'_> {
         )
     }
 
-    /// Finds the records from `from` on and before `upto`. Between `upto` and the log end there is nothing to show yet,
-    /// which is no error.
+    /// Locates the records in `from..upto`. An offset between `upto` and the log end is valid but yields no records.
     fn locate(
         &self,
         state: &PartitionState,
@@ -323,7 +323,7 @@ impl Reading<'_> {
     }
 }
 
-/// Returns the aborted transactions that have records in the slice, and perhaps some that begin soon after it.
+/// Returns the aborted transactions that overlap the slice, and possibly some that start just after it.
 fn aborted_in(
     log: &Log,
     from: Offset,
@@ -343,7 +343,7 @@ fn aborted_in(
     Ok(aborted)
 }
 
-/// Reads the headers of the slice's batches. Returns the offset behind the last one, which may be incomplete.
+/// Scans the slice's batch headers. Returns the offset after the last batch, which may be incomplete.
 fn end_of(records: &Slice) -> io::Result<Offset> {
     let mut header = [0; HEADER_LEN];
     let mut position = 0;

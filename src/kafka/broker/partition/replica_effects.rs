@@ -1,13 +1,15 @@
-//! Inputs for the replica of a partition, and the effects that it answers with.
+//! Drives a partition's replica state machine and executes its effects.
 //!
-//! [`PartitionState::drive`] is the only way into a replica. It gives the replica an input and carries out its effects,
-//! in order, while the partition is locked. What concerns others (requests that wait, fetchers, the controller) is left
-//! as [`DeferredActions`] and done once the lock is free.
+//! All inputs go through [`PartitionState::drive`], which executes the effects in order while the partition is locked.
+//! Effects on other components (waiting requests, fetchers, the controller) are collected as [`DeferredActions`] and
+//! executed after the lock is released.
 //!
-//! Departures from Kafka: the start of a leader epoch is synced with the log's next flush, and not at once. A crash
-//! before that loses an epoch in which nothing durable was written. No other replica can have records of it from here,
-//! and the epochs of written records are found again in their batches. Leader epochs and high watermarks of partitions
-//! with one replica are not reported, because no other replica can differ.
+//! Departures from Kafka: the start of a leader epoch is synced with the log's next flush, not immediately. A crash
+//! before that loses only an epoch without durable records. No other replica can have received records of it from here,
+//! and the epochs of written records are recovered from their batches.
+//!
+//! Leader epochs and high watermarks of single-replica partitions are not reported as events, since there is no other
+//! replica to compare them with.
 
 use std::ops::ControlFlow;
 
@@ -24,13 +26,13 @@ use crate::{
     },
 };
 
-/// The actions that are left for when the partition is free; mostly none.
+/// Actions to execute once the partition is unlocked; usually none.
 #[derive(Default)]
 #[must_use]
 pub struct DeferredActions(Option<Box<Actions>>);
 
 impl DeferredActions {
-    /// True if the log was to be truncated.
+    /// True if the replica requested a truncation.
     pub(crate) fn has_truncated(&self) -> bool {
         self.0.as_ref().is_some_and(|actions| actions.truncates)
     }
@@ -40,20 +42,20 @@ impl DeferredActions {
 struct Actions {
     /// The high watermark, the low watermark or the role changed.
     changed: bool,
-    /// This broker does not lead any more: followers' fetches must look again.
+    /// This broker is no longer the leader, so followers' fetches must be woken.
     lost_leadership: bool,
-    /// The new leader to fetch from, if that changed.
+    /// The leader to fetch from, if it changed.
     follow: Option<Option<BrokerId>>,
     isr_changes: Vec<AlterPartition>,
     events: Vec<Event>,
-    /// The new end of the log.
+    /// The log end offset after a truncation that removed records.
     truncated: Option<Offset>,
-    /// The log was to be truncated, even if it had no records to remove.
+    /// A truncation was requested, even if it removed no records.
     truncates: bool,
     failed: Option<LogError>,
 }
 
-/// How far a write is replicated.
+/// The replication state of a write.
 pub(crate) type Acks = Result<AcksState, ResponseError>;
 
 impl PartitionState {
@@ -62,7 +64,7 @@ impl PartitionState {
         Some(self.replica.leader()?.epoch())
     }
 
-    /// Gives the replica an input and carries out its effects. `fetched` are the records that came with the input.
+    /// Passes an input to the replica and executes its effects. `fetched` holds the records that came with the input.
     pub(crate) fn drive<T>(
         &mut self,
         partition: &Partition,
@@ -86,7 +88,7 @@ impl PartitionState {
         (answer, DeferredActions(Some(actions)))
     }
 
-    /// Breaks off if the effects that follow do not hold any more.
+    /// Executes one effect. Returns `Break` if it failed, which invalidates the remaining effects.
     fn carry_out(
         &mut self,
         partition: &Partition,
@@ -123,7 +125,7 @@ impl PartitionState {
             }
             Effect::LowWatermarkMoved => after.changed = true,
             Effect::AppendFetched => return self.take_fetched(partition, fetched, after),
-            // A follower that has not reached the new start yet learns of it with a later fetch.
+            // If this fails, the follower has not reached the new start yet; a later fetch repeats it.
             Effect::RaiseLogStart(offset) => {
                 if self.log.advance_start_offset(offset).is_ok() {
                     let change = LogChange::StartMoved { offset: self.log.start_offset() };
@@ -174,7 +176,7 @@ impl PartitionState {
         let to = self.log.end_offset();
         if to != from {
             let change = match to {
-                // The log starts again.
+                // The log was truncated fully.
                 _ if start == to => LogChange::Restarted { offset: to },
                 _ => LogChange::Truncated { from, to },
             };
@@ -182,7 +184,7 @@ impl PartitionState {
             if result.is_ok() {
                 self.report_log(partition, crate::events::producers_rebuilt(&self.log), after);
             }
-            // Nothing is clean in a log that starts again.
+            // In a fully truncated log, nothing counts as cleaned.
             after.truncated = Some(if start == to { Offset(0) } else { to });
             after.changed = true;
         }
@@ -236,7 +238,7 @@ impl PartitionState {
 }
 
 impl Partition {
-    /// Does what was left to do while the partition was locked.
+    /// Executes the deferred actions, after the partition's lock has been released.
     pub(crate) fn act<T>(&self, (answer, deferred): (T, DeferredActions)) -> T {
         let DeferredActions(Some(actions)) = deferred else { return answer };
         let shared = &self.shared;
@@ -250,7 +252,7 @@ impl Partition {
             shared.truncations.truncated(&self.id, end);
         }
         if actions.truncates {
-            // Epochs may have gone with the records, so the file of epochs must be written soon.
+            // The truncation may have removed epochs, so `leader-epoch-checkpoint` must be rewritten soon.
             self.schedule_flush();
         }
         for wanted in actions.isr_changes {
@@ -270,7 +272,7 @@ impl Partition {
         answer
     }
 
-    /// Gives the replica an input that comes without records.
+    /// Passes an input without records to the replica, and executes all its effects.
     pub(crate) fn drive<T>(
         &self,
         input: impl FnOnce(&mut Replica, ReplicaContext<'_>, &mut Vec<Effect>) -> T,
@@ -279,8 +281,7 @@ impl Partition {
         self.act(driven)
     }
 
-    /// Applies new metadata of the partition, of which this broker is a replica. Returns the leader to fetch from, if
-    /// that changed.
+    /// Applies the partition's new metadata to the local replica. Returns the leader to fetch from, if it changed.
     pub(crate) fn apply_metadata(&self, image: &PartitionImage) -> Option<Option<BrokerId>> {
         let metadata = PartitionMetadata {
             leader: image.has_leader().then_some(image.leader),
@@ -299,12 +300,12 @@ impl Partition {
         drop(state);
         let follow = driven.1.0.as_ref().and_then(|actions| actions.follow);
         self.act(driven);
-        // The ISR may be another.
+        // The ISR may have changed.
         self.report_change();
         follow
     }
 
-    /// Tells the leader's replica that more of its log counts as written, because it was appended or synced.
+    /// Notifies the leader that more of its own log counts towards the high watermark, after an append or a sync.
     pub(crate) fn acknowledged_end_moved(&self) {
         let mut state = self.lock();
         if state.leads().is_none() {
@@ -319,7 +320,7 @@ impl Partition {
         self.act(driven);
     }
 
-    /// Returns how far a write with `acks=all` is replicated.
+    /// Returns the replication state of a write with `acks=all`. Fails if leadership was lost since the write.
     pub(crate) fn check_acks(&self, written: &Written) -> Acks {
         let state = self.lock();
         if self.is_retired() {

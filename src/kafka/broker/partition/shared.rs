@@ -1,4 +1,4 @@
-//! The parts that all partitions of a broker share.
+//! The components that all partitions of a broker share.
 
 use retrial_replica::Brokers;
 
@@ -9,7 +9,7 @@ use crate::{
     quotas::replication::ReplicationQuotas,
 };
 
-/// The parts of the broker that every partition needs.
+/// The components that every partition uses.
 pub struct Shared {
     pub context: Context,
     pub brokers: Arc<dyn Brokers + Send + Sync>,
@@ -19,20 +19,20 @@ pub struct Shared {
 }
 
 impl Shared {
-    /// Returns what a replica decides by, as it is now.
+    /// Returns a replica's current inputs: time, log and brokers.
     pub(crate) fn replica_context<'a>(&'a self, log: &'a ReplicaLog<'_>) -> ReplicaContext<'a> {
         ReplicaContext { now: self.context.now(), log, brokers: &*self.brokers }
     }
 }
 
-/// Corrects the checkpoint files after a log was truncated, so that the next start trusts nothing that was cut off.
+/// Corrects the checkpoint files after a truncation, so that the next start does not rely on removed offsets.
 pub trait Truncations: Send + Sync {
-    /// Notes where the log ends now.
+    /// Records the log's new end offset.
     fn truncated(&self, id: &TopicPartition, end: Offset);
 
-    /// Stores how far logs are cleaned, if the file says more than is true of a truncated log.
+    /// Rewrites the cleaner checkpoint if it is past the end of a truncated log.
     fn correct_cleaned(&self) -> BoxFuture<'_, ()>;
 
-    /// Stores the recovery points of all logs.
+    /// Checkpoints the recovery points of all logs.
     fn correct_recovery_points(&self) -> BoxFuture<'_, Result<(), LogError>>;
 }

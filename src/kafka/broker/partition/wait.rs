@@ -1,4 +1,4 @@
-//! Requests that wait until something happens to partitions.
+//! Delayed requests that wait for changes to partitions; the counterpart of Kafka's purgatory.
 
 use crate::prelude::*;
 use crate::{
@@ -7,7 +7,7 @@ use crate::{
     runtime::{timers::TimerKey, waiters::Waiter},
 };
 
-/// The wait of a request, which a timer wakes at its deadline.
+/// A request's waiter, with a timer that wakes it at the deadline.
 pub(crate) struct Wait<'a> {
     context: &'a Context,
     pub waiter: Arc<Waiter>,
@@ -33,7 +33,7 @@ impl<'a> Wait<'a> {
         }
     }
 
-    /// True if the request must be answered now.
+    /// True if the deadline has passed or the node is stopping.
     pub(crate) fn is_over(&self) -> bool {
         self.context.shutdown.is_stopping() || self.context.now() >= self.deadline
     }
@@ -43,9 +43,10 @@ impl<'a> Wait<'a> {
     }
 }
 
-/// Waits until `is_done`, for `timeout` at most.
+/// Waits until `is_done` returns true, for at most `timeout`.
 ///
-/// It asks again whenever the high watermark, the low watermark or the role of one of the partitions may have changed.
+/// It is re-evaluated whenever the high watermark, the low watermark or the role of one of the partitions may have
+/// changed.
 pub(crate) async fn wait_on(
     context: &Context,
     timeout: Duration,
@@ -60,7 +61,7 @@ pub(crate) async fn wait_on(
         for partition in partitions {
             partition.as_ref().waiters.add(&wait.waiter);
         }
-        // A change before the waiter was added did not wake the request.
+        // A change just before the waiter was registered would not wake it.
         if is_done() || wait.is_over() {
             return wait.end();
         }

@@ -1,12 +1,12 @@
-//! The active controller of the cluster, on the node that leads the quorum: the shell around `kafka/controller`.
+//! Runs the controller state machine (`kafka/controller`) on the node that leads the quorum.
 //!
-//! It exists from BecameLeader to LostLeadership, in the quorum's task (`quorum/task.rs`). That task appends its
-//! records and tells it what is committed. An answer is sent once it is certain. If the node loses leadership before
-//! that, the channel of the request ends, and the caller asks the next leader.
+//! It lives in the quorum task (`quorum/task.rs`) from BecameLeader to LostLeadership. That task appends its records
+//! and reports commits to it. A response is sent once the state that it depends on is committed. If the node loses
+//! leadership first, the response channel is dropped and the caller retries at the next leader.
 //!
-//! Departures: the first active controller writes the levels of features as the first records of an empty log, where
-//! `kafka-storage format` writes them into a snapshot, with the first users. It also creates the initial topics, which
-//! Kafka does not have.
+//! Departures from Kafka: the first active controller writes the feature levels and the initial users as the first
+//! records of an empty log, whereas `kafka-storage format` writes them to a bootstrap snapshot. It also creates the
+//! initial topics, which Kafka does not have.
 
 use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
@@ -28,7 +28,7 @@ use crate::{
 
 const MIN_ISR: &str = "min.insync.replicas";
 
-/// The time, the token and the random choices of a decision.
+/// What the sans-io controller needs for one request: the time, a request token and a random value.
 #[derive(Clone, Copy, Debug)]
 pub struct Moment {
     pub now: Instant,
@@ -91,7 +91,7 @@ impl ActiveController {
             })
         });
         let users = node.security.iter().flat_map(|security| security.first_users.iter().cloned());
-        // Kafka fixes it for all brokers when replicas outside the ISR may be eligible (KIP-966).
+        // Kafka sets it cluster-wide when eligible leader replicas are enabled (KIP-966).
         let min_isr = node.security.iter().map(|_| MetadataRecord::Config {
             resource: ConfigResource::Broker(String::new()),
             name: MIN_ISR.into(),
@@ -144,20 +144,20 @@ impl ActiveController {
 
     pub(crate) fn reply(&mut self, request: RequestToken, response: ControllerResponse) {
         match self.waiting.remove(&request) {
-            // The caller may have gone.
+            // The caller may have stopped waiting.
             Some(sender) => drop(sender.send(response)),
             None => report_refusals(&response),
         }
     }
 
-    /// Ends the controller. Returns the random numbers for the next one.
+    /// Deactivates the controller. Returns its random number generator, for the next activation.
     pub(crate) fn resign(self) -> ChaCha8Rng {
         let mut unanswered = Vec::new();
         self.core.resign(&mut unanswered);
         self.choices
     }
 
-    /// Creates the initial topics in one request, once all brokers that shall hold one are active.
+    /// Creates the initial topics in one request, once all of their assigned brokers are active.
     fn create_initial_topics(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         let image = self.core.image();
         let holders =
@@ -194,7 +194,7 @@ fn creatable(topic: &InitialTopic) -> CreatableTopic {
         .with_configs(configs.collect())
 }
 
-/// Logs the errors of initial topics, which no client asked for.
+/// Logs failures to create the initial topics, since no client receives that response.
 fn report_refusals(response: &ControllerResponse) {
     if let ControllerResponse::CreateTopics(response) = response {
         for topic in response.topics.iter().filter(|topic| topic.error_code != 0) {

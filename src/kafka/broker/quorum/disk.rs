@@ -1,4 +1,4 @@
-//! Reads and writes the metadata log and `quorum-state` for the quorum's core.
+//! Storage for the Raft state machine: the metadata log and the `quorum-state` file.
 
 use kafka_protocol::{
     messages::{LeaderChangeMessage, leader_change_message::Voter},
@@ -9,15 +9,15 @@ use retrial_raft::{ElectionState, ElectionStateError, QUORUM_STATE_FILE, QuorumL
 
 use crate::{events::count, prelude::*, quorum::snapshots::Snapshots};
 
-/// The usual limit of a batch of metadata records (`KafkaRaftClient.MAX_BATCH_SIZE_BYTES`). A batch grows beyond it if
-/// one decision has more.
+/// The usual size limit of a metadata batch (`KafkaRaftClient.MAX_BATCH_SIZE_BYTES`). A single controller operation can
+/// exceed it.
 const BATCH_LIMIT: usize = 8 << 20;
-/// `ControlRecordType.LEADER_CHANGE`, behind the version of the key.
+/// The control record key: version 0, then `ControlRecordType.LEADER_CHANGE`.
 const LEADER_CHANGE_KEY: [u8; 4] = [0, 0, 0, 2];
-/// `ControlRecordUtils.LEADER_CHANGE_CURRENT_VERSION` without directories of voters (KIP-853).
+/// `ControlRecordUtils.LEADER_CHANGE_CURRENT_VERSION` without voter directory ids (KIP-853).
 const LEADER_CHANGE_VERSION: i16 = 0;
 
-/// The log as the core reads it.
+/// The log as the Raft state machine sees it.
 pub(super) struct LogAndSnapshots<'a> {
     pub log: &'a Log,
     pub snapshots: &'a Snapshots,
@@ -39,7 +39,7 @@ impl QuorumLog for LogAndSnapshots<'_> {
 
     fn end_of_epoch(&self, epoch: LeaderEpoch) -> OffsetAndEpoch {
         match self.log.end_offset_for_epoch(epoch) {
-            // The cache knows no epoch above those of the log.
+            // The requested epoch is higher than any in the epoch cache.
             None => OffsetAndEpoch::new(self.end_offset(), self.last_epoch()),
             Some((_, offset)) if offset <= self.start_offset() => {
                 self.earliest_snapshot().unwrap_or_default()
@@ -87,7 +87,7 @@ pub(super) async fn store_election(
     stored.map_err(|source| LogError::Io { action: "replace", path, source })
 }
 
-/// Appends records from the leader. Skips records that do not fit the log, because they are fetched again.
+/// Appends records from the leader. Records that do not match the log end are skipped; they will be fetched again.
 pub(super) fn append_fetched(log: &mut Log, records: &[u8], now: WallTime) -> Result<(), LogError> {
     match log.append_as_follower(records, now) {
         Ok(_) => Ok(()),
@@ -121,7 +121,7 @@ fn append(
     }
 }
 
-/// Appends the active controller's records as one batch, so that all of them count or none.
+/// Appends the active controller's records as one batch, so that they commit atomically.
 pub(super) fn append_records(
     log: &mut Log,
     records: &[MetadataRecord],

@@ -1,4 +1,4 @@
-//! The quorum as the other parts of the node see it: a queue into its task, and the leader.
+//! The handle through which other components use the quorum: the task's input queue and the current leader.
 
 use std::fmt::Debug;
 
@@ -13,7 +13,7 @@ use crate::{
     runtime::signal::Signal,
 };
 
-/// How long the voters may take to hear that the leader steps down (`KafkaRaftManager.shutdown`).
+/// How long a resigning leader waits for the voters to be notified (`KafkaRaftManager.shutdown`).
 const STEPPING_DOWN: Duration = Duration::from_secs(5);
 
 /// The leader of the quorum, as far as this node knows.
@@ -23,7 +23,7 @@ pub struct Leadership {
     pub leader: Option<BrokerId>,
 }
 
-/// The quorum as DescribeQuorum describes it.
+/// The state of the quorum, for DescribeQuorum.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Description {
     pub role: RoleName,
@@ -34,7 +34,7 @@ pub struct Description {
     pub observers: Vec<ReplicaProgress>,
 }
 
-/// This node is not the active controller, or ceased to be it before the answer was certain.
+/// This node is not the active controller, or lost leadership before the result was committed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct NotController;
 
@@ -44,17 +44,17 @@ pub(super) type Decide =
 /// The inputs of the task.
 pub(super) enum Input {
     Request(Request, oneshot::Sender<Response>),
-    /// The answer of a voter; `None` if none will come.
+    /// A voter's response; `None` if the request failed.
     Answered(BrokerId, Correlation, Option<Response>),
     Decide(Decide, oneshot::Sender<ControllerResponse>),
     Describe(oneshot::Sender<Description>),
-    /// A snapshot of the metadata that this node has loaded, to write.
+    /// An encoded snapshot of the locally loaded metadata, to be written.
     Snapshot(OffsetAndEpoch, Bytes),
-    /// The node gives up leadership. The sender is dropped once the voters know.
+    /// Resigns leadership. The sender is dropped once the voters have been notified.
     Resign(oneshot::Sender<()>),
 }
 
-/// The quorum for other parts of the node. All clones are the same.
+/// A cheaply cloneable handle to the quorum task.
 #[derive(Clone)]
 pub struct Quorum {
     inputs: mpsc::UnboundedSender<Input>,
@@ -74,11 +74,11 @@ impl Quorum {
     }
 
     fn put(&self, input: Input) {
-        // The receiver ends with the node. A caller that waits for an answer finds its sender gone.
+        // The receiver is dropped at shutdown. A waiting caller then sees its response channel close.
         let _ = self.inputs.send(input);
     }
 
-    /// Answers a message of another node; `None` if the node stops.
+    /// Passes another node's Raft request to the task and returns the response; `None` if the node stops.
     pub(crate) async fn ask(&self, request: Request) -> Option<Response> {
         let (sender, answer) = oneshot::channel();
         self.put(Input::Request(request, sender));
@@ -94,7 +94,7 @@ impl Quorum {
         self.put(Input::Answered(from, correlation, answer));
     }
 
-    /// Gives a request to the active controller, and waits until its answer is certain.
+    /// Passes a request to the active controller, and waits until its result is committed.
     pub(crate) async fn decide<A>(
         &self,
         decide: impl FnOnce(&mut Controller, Moment, &mut Vec<ControllerEffect>) + Send + 'static,
@@ -108,7 +108,7 @@ impl Quorum {
         Ok(A::try_from(answer).expect("a request is answered as its kind is"))
     }
 
-    /// Gives a request to the active controller that needs no random choices.
+    /// Like `decide`, for a handler that needs no randomness.
     pub(crate) async fn ask_controller<R>(
         &self,
         request: R,
@@ -135,7 +135,7 @@ impl Quorum {
         self.put(Input::Snapshot(id, contents));
     }
 
-    /// Gives up leadership before the node stops, if it has it, and tells the voters to look for another leader.
+    /// Resigns before a shutdown if this node is the leader, so that the voters can elect a successor at once.
     pub(crate) async fn step_down(&self, context: &Context) {
         tokio::select! {
             biased;
@@ -145,7 +145,7 @@ impl Quorum {
         }
     }
 
-    /// Gives up leadership. Waits until the voters know, or cannot be reached.
+    /// Resigns, and waits until each voter has been notified or found unreachable.
     async fn resign(&self) {
         let (sender, told) = oneshot::channel();
         self.put(Input::Resign(sender));
@@ -156,18 +156,18 @@ impl Quorum {
         self.leadership.get().leader
     }
 
-    /// Waits until another node than `leader` is known to lead.
+    /// Waits until a node other than `leader` is known to lead.
     pub(crate) async fn wait_for_another_leader(&self, leader: BrokerId) {
         self.leadership.wait_for(|now| now.leader.is_some_and(|now| now != leader)).await;
     }
 
-    /// Waits until the task has ended and does not use the log any more.
+    /// Waits until the task has stopped and no longer uses the log.
     pub(crate) async fn wait_for_end(&self) {
         self.ended.wait_for(|ended| ended).await;
     }
 }
 
-/// Returns the core's settings: `controller.quorum.*`.
+/// Returns the Raft configuration, from `controller.quorum.*`.
 pub(super) fn config_of(node: &NodeConfig, directory: Uuid) -> QuorumConfig {
     let times = &node.broker.quorum;
     let log = &node.broker.metadata_log;

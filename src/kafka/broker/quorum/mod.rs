@@ -1,10 +1,11 @@
-//! This node's replica of the metadata log: the shell around the sans-io core of `kafka/raft`.
+//! This node's replica of the metadata log: the I/O around the sans-io Raft core in `kafka/raft`.
 //!
-//! One task (`task`) gives inputs to the core and carries out its effects in order. One task for each other voter
-//! (`peers`) sends requests there. Handlers put requests into the task's queue and wait for the answers. The active
-//! controller runs in the same task, because its records must get exactly the offsets that it has decided for.
+//! One task (`task`) feeds inputs to the core and executes its effects in order. One task per other voter (`peers`)
+//! sends the requests. Handlers enqueue requests and wait for the responses. The active controller runs in the same
+//! task, because its records must be appended at exactly the offsets that it assigned.
 //!
-//! Departure: Kafka has a thread for the quorum and one for the controller. Here both wait for `quorum-state` alone.
+//! Departure from Kafka, which has separate Raft and controller threads: here both block only on writes of
+//! `quorum-state`.
 
 pub(crate) mod active_controller;
 pub(crate) mod disk;

@@ -1,7 +1,7 @@
-//! Requests of the quorum to one other voter, over one connection, one at a time.
+//! Sends Raft requests to one other voter, one at a time over one connection.
 //!
-//! The core never waits for two answers of one voter. A new request means that the one before it is given up. Its
-//! connection is closed then, because the next request must not get its answer.
+//! The core never has two requests in flight to a voter, so a new request abandons the previous one. The connection is
+//! then closed, so that the new request cannot receive the old response.
 
 use kafka_protocol::messages;
 use retrial_raft::{Correlation, Request, Response, wire::Unfit};
@@ -14,7 +14,7 @@ use crate::{
     quorum::handle::Quorum,
 };
 
-/// The latest version of each message, as the core writes it.
+/// The latest version of each message, which is what the core produces.
 const VOTE_VERSION: i16 = 2;
 const EPOCH_VERSION: i16 = 1;
 /// Carries the high watermark that the replica knows (KIP-1166).

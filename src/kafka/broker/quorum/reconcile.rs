@@ -1,14 +1,14 @@
-//! Makes the metadata log fit its snapshots.
+//! Reconciles the metadata log with its snapshots at start-up.
 
 use retrial_log::ReadError;
 
 use crate::{prelude::*, quorum::snapshots::Snapshots};
 
-/// Repairs the log at the start, as a crash may have left it (`KafkaMetadataLog.apply`). Records before `durable` were
-/// committed and synced once.
+/// Repairs the log after a possible crash (`KafkaMetadataLog.apply`). Records before `durable` are known to have been
+/// committed and synced.
 ///
-/// Departure: Kafka truncates the metadata log at the first corrupt batch, wherever that is. Here a node that has lost
-/// acknowledged records does not start, because its vote counts as if it still had them.
+/// Departure from Kafka, which truncates the metadata log at the first corrupt batch wherever it is: a node that has
+/// lost acknowledged records fails to start, because its vote would count as if it still had them.
 pub(super) fn reconcile(
     log: &mut Log,
     snapshots: &Snapshots,
@@ -19,7 +19,7 @@ pub(super) fn reconcile(
     let epoch = log.latest_epoch().map(|latest| latest.epoch).unwrap_or_default();
     let end = OffsetAndEpoch::new(log.end_offset(), epoch);
     if let Some(latest) = snapshots.latest().filter(|latest| *latest > end) {
-        // The power went after a snapshot was complete and before it took the log's place.
+        // Power was lost after the snapshot was complete but before the log was truncated.
         log.truncate_fully_and_start_at(latest.offset, now)?;
     } else if start > Offset(0) {
         let Some(first) = snapshots.earliest_from(start) else {
@@ -40,7 +40,7 @@ pub(super) fn reconcile(
     Ok(())
 }
 
-/// Raises the start of the log.
+/// Advances the log start offset.
 pub(super) fn raise_start(log: &mut Log, start: Offset) -> Result<(), LogError> {
     log.advance_start_offset(start).map_err(|error| match error {
         ReadError::Log(error) => error,

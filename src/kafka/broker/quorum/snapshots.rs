@@ -1,9 +1,9 @@
-//! Snapshots of the metadata, in files next to the log. A file's name has the offset and the epoch that the snapshot
-//! reaches (`Snapshots.filenameFromSnapshotId`).
+//! Metadata snapshot files, stored next to the log. The file name holds the snapshot's end offset and epoch
+//! (`Snapshots.filenameFromSnapshotId`).
 //!
-//! An unfinished snapshot is a `.part` file, which gets its final name once it is durable. An old snapshot is a
-//! `.deleted` file until its readers are done. The next start removes both. `metadata/snapshot_file.rs` reads and
-//! writes the contents.
+//! A snapshot is written as a `.part` file and renamed once it is durable. An obsolete one is renamed to `.deleted`
+//! until its readers are done. Leftovers of both kinds are removed at start-up. `metadata/snapshot_file.rs` has the
+//! format.
 
 use retrial_env::OpenMode;
 
@@ -12,16 +12,16 @@ use crate::prelude::*;
 
 const SUFFIX: &str = ".checkpoint";
 const DELETED_SUFFIX: &str = ".checkpoint.deleted";
-/// Kafka puts a number drawn by lot before it.
+/// Kafka uses a random number in place of `-fetched` and `-own`.
 const FETCHED_SUFFIX: &str = "-fetched.checkpoint.part";
 const OWN_SUFFIX: &str = "-own.checkpoint.part";
-/// More than a snapshot's header has.
+/// An upper bound on the size of a snapshot's header batch, in bytes.
 const HEADER_ROOM: usize = 1 << 10;
 
 #[derive(Clone, Copy, Debug)]
 struct Held {
     size: u64,
-    /// When the last record that it stands for was appended.
+    /// The append time of the last log record that the snapshot covers.
     last_contained: Timestamp,
 }
 
@@ -45,7 +45,7 @@ fn failed(action: &'static str, path: &str, source: io::Error) -> LogError {
     LogError::Io { action, path: path.to_owned(), source }
 }
 
-/// Writes a snapshot of this node's own. Returns its size once it is durable.
+/// Writes a locally generated snapshot. Returns its size in bytes once it is durable.
 pub(super) async fn write_whole(
     disk: Arc<dyn Disk>,
     dir: String,
@@ -76,7 +76,7 @@ async fn make_complete(
 }
 
 impl Snapshots {
-    /// Finds the snapshots that fit a log which starts at `start`, and removes the other files
+    /// Finds the snapshots that end at or after the log start offset `start`, and removes older and unfinished ones
     /// (`KafkaMetadataLog.recoverSnapshots`).
     pub(crate) fn load(disk: Arc<dyn Disk>, dir: &str, start: Offset) -> Result<Self, LogError> {
         let mut snapshots = Snapshots { disk, dir: dir.to_owned(), held: SortedMap::new() };
@@ -105,7 +105,7 @@ impl Snapshots {
 
     /// Adds a complete snapshot.
     pub(crate) fn add(&mut self, id: OffsetAndEpoch, size: u64) -> Result<(), LogError> {
-        // A snapshot that cannot be read counts as new. Its first reader gets the error.
+        // A snapshot with an unreadable header never expires by age. Its first reader gets the error.
         let header = snapshot_file::last_contained(self.read(id, 0, HEADER_ROOM)?);
         let last_contained = header.unwrap_or(Timestamp(i64::MAX));
         self.held.insert(id, Held { size, last_contained });
@@ -120,7 +120,7 @@ impl Snapshots {
         self.held.last_key_value().map(|(id, _)| *id)
     }
 
-    /// Returns the first snapshot that reaches `offset`.
+    /// Returns the earliest snapshot that ends at or after `offset`.
     pub(crate) fn earliest_from(&self, offset: Offset) -> Option<OffsetAndEpoch> {
         self.held.keys().find(|id| id.offset >= offset).copied()
     }
@@ -157,7 +157,7 @@ impl Snapshots {
         contents.map_err(|error| failed("load", &self.path(id), io::Error::other(error)))
     }
 
-    /// Writes a part of a fetched snapshot. Position 0 begins a new file.
+    /// Writes a chunk of a fetched snapshot. Position 0 starts a new file.
     pub(crate) fn write(
         &self,
         id: OffsetAndEpoch,
@@ -180,8 +180,8 @@ impl Snapshots {
         self.add(id, size)
     }
 
-    /// Returns the snapshot that shall replace the oldest one as the start of the log, if log and snapshots are too
-    /// large or the oldest one is too old (`KafkaMetadataLog.maybeClean`).
+    /// Returns the second-oldest snapshot if the log start should advance to it: the log and its snapshots exceed the
+    /// retention size, or the oldest snapshot exceeds the retention time (`KafkaMetadataLog.maybeClean`).
     pub(crate) fn next_start(
         &self,
         log_bytes: u64,

@@ -1,7 +1,7 @@
-//! The one task that drives the quorum's core and the active controller.
+//! The task that drives the Raft core and the active controller.
 //!
-//! Each input goes to a core, and all its effects are carried out before the next input. The task waits for writes of
-//! `quorum-state` alone. Syncs of the log run next to it and come back as inputs.
+//! All effects of one input are executed before the next input. The task blocks only on writes of `quorum-state`; log
+//! syncs run concurrently and complete as inputs.
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use rand::Rng as _;
@@ -44,7 +44,7 @@ pub enum PrepareError {
     Election(#[from] ElectionStateError),
 }
 
-/// The state on the disk, before anything runs.
+/// The quorum state recovered from disk, before the task starts.
 pub(crate) struct Prepared {
     config: QuorumConfig,
     election: Option<ElectionState>,
@@ -59,7 +59,7 @@ impl Prepared {
     }
 }
 
-/// Reads `quorum-state` and the snapshots. Records before `durable` were committed and synced once.
+/// Reads `quorum-state` and the snapshots. Records before `durable` are known to have been committed and synced.
 pub(crate) async fn prepare(
     env: &Env,
     node: &NodeConfig,
@@ -69,7 +69,7 @@ pub(crate) async fn prepare(
 ) -> Result<Prepared, PrepareError> {
     let disk = env.disk.as_ref();
     let dir = log.dir().to_owned();
-    // Files in the log's directory are durable only once the directory itself is.
+    // Files in the log's directory are durable only once the directory's own entry is.
     sync_names(disk).await?;
     let election = disk::load_election(disk, &dir)?;
     let snapshots = Snapshots::load(Arc::clone(&env.disk), &dir, log.start_offset())?;
@@ -77,7 +77,7 @@ pub(crate) async fn prepare(
     Ok(Prepared { config: config_of(node, directory), election, snapshots })
 }
 
-/// The disk failed, or the core found an impossible state. The error was reported, and the node stops.
+/// The disk failed or the core detected an inconsistency. The error has been reported and the node is stopping.
 pub(super) struct Stopped;
 
 type Synced = (SyncToken, Result<(), LogError>);
@@ -106,17 +106,17 @@ pub(super) struct Task {
     jitter: ChaCha8Rng,
     choices: Option<ChaCha8Rng>,
     syncs: FuturesUnordered<BoxFuture<'static, Synced>>,
-    /// An effect changed the log, and the core does not know yet.
+    /// An effect changed the log, and the core has not been notified yet.
     pub(super) log_changed: bool,
     active: Option<ActiveController>,
-    /// The controller's effects that are not carried out yet.
+    /// The controller's effects that have not been executed yet.
     decided: VecDeque<ControllerEffect>,
     resigning: Vec<oneshot::Sender<()>>,
     /// The last reported vote.
     voted: Option<(LeaderEpoch, BrokerId)>,
 }
 
-/// The parts of the node that the task uses.
+/// The components that the task uses.
 pub(crate) struct Parts {
     pub context: Context,
     pub checkpoints: Arc<Checkpoints>,
@@ -148,7 +148,7 @@ pub(crate) fn spawn(
     let rng = env.rng.clone();
     let quorum = quorum.clone();
     let task = async move {
-        // An error was reported where it happened.
+        // Errors are reported where they occur.
         let _ = run(parts, &rng, inputs, prepared, queues).await;
         quorum.ended.set(true);
     };
@@ -217,7 +217,7 @@ async fn run(
     }
 }
 
-/// Waits until the snapshot is written; forever, if there is none.
+/// Waits for the snapshot being written; pends forever if there is none.
 async fn finished(writing: &mut Option<BoxFuture<'static, Written>>) -> Written {
     match writing {
         Some(writing) => writing.await,
@@ -276,7 +276,7 @@ impl Task {
                 core.handle_request_failed(now, log, from, correlation, effects);
             }),
             Input::Decide(decide, sender) => {
-                // If there is no active controller the sender is dropped, which says so.
+                // Without an active controller the sender is dropped, which the caller sees as `NotController`.
                 if let Some(active) = &mut self.active {
                     let now = self.parts.context.now();
                     self.decided.extend(active.decide(now, decide, sender));
@@ -317,8 +317,8 @@ impl Task {
         Ok(())
     }
 
-    /// Carries out the effects of a call, and what follows from them, until both cores are at rest. The quorum's
-    /// effects go first, so that the controller decides nothing while the log changes.
+    /// Executes effects, and those that they cause, until both state machines are quiescent. Raft effects go first, so
+    /// that the controller never acts on a log that is about to change.
     async fn settle(&mut self, effects: Vec<Effect>) -> Result<(), Stopped> {
         let mut effects = VecDeque::from(effects);
         loop {
@@ -346,7 +346,7 @@ impl Task {
                 self.observe_vote(state);
             }
             Effect::Send { to, correlation, request } => {
-                // Each voter has its task, which ends with the broker.
+                // Each voter has its own task, which runs until the node stops.
                 if let Some(peer) = self.peers.get(&to) {
                     let _ = peer.send((correlation, request));
                 }
@@ -391,7 +391,7 @@ impl Task {
                 }
             }
             Effect::LeaderChanged { epoch, leader } => {
-                // Its own leadership is reported with the start of the epoch.
+                // This node's own leadership is reported when it appends the leader change record.
                 if leader != Some(self.parts.context.config.broker_id) {
                     self.observe(ReplicaChange::Follows {
                         topic_id: METADATA_TOPIC_ID.to_string().into(),
@@ -447,7 +447,7 @@ impl Task {
         Ok(())
     }
 
-    /// Carries out an effect of the controller. Returns the quorum's effects that follow.
+    /// Executes an effect of the controller. Returns the resulting Raft effects.
     fn carry_out_decided(&mut self, effect: ControllerEffect) -> Result<Vec<Effect>, Stopped> {
         let Some(active) = &mut self.active else { return Ok(Vec::new()) };
         match effect {
@@ -491,7 +491,7 @@ impl Task {
 
     fn deactivate(&mut self) {
         if let Some(active) = self.active.take() {
-            // Callers that wait find their senders gone, and ask the new controller.
+            // Waiting callers see their channels close, and retry at the new controller.
             self.choices = Some(active.resign());
             self.decided.clear();
         }
@@ -507,7 +507,7 @@ impl Task {
         self.parts.context.events.observe(change.of(self.parts.context.metadata.log.id.clone()));
     }
 
-    /// Reports what this node still knows of the last election.
+    /// Reports the election state that was recovered from `quorum-state`.
     fn observe_start(&self) {
         let ElectionState { epoch, leader, voted } = self.core.election();
         let chosen = leader.or(voted.map(|voted| voted.id)).map(name_of);
@@ -529,7 +529,7 @@ impl Task {
     }
 
     fn answer(&mut self, request: RequestToken, response: Response) {
-        // The caller may have gone.
+        // The caller may have stopped waiting.
         if let Some(sender) = self.waiting.remove(&request) {
             let _ = sender.send(response);
         }

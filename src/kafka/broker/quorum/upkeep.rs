@@ -1,5 +1,4 @@
-//! Snapshots in the quorum's task: it installs those of other nodes, writes its own, and removes old ones with the
-//! records before them.
+//! Snapshot maintenance in the quorum task: installing fetched snapshots, writing local ones, and retention.
 
 use crate::prelude::*;
 use crate::{
@@ -32,7 +31,7 @@ impl Task {
         Ok(())
     }
 
-    /// Begins to write a snapshot of this node's own, unless there is one or the log starts after it.
+    /// Starts writing a local snapshot, unless it already exists or does not end after the log start.
     pub(super) fn write_snapshot(&mut self, id: OffsetAndEpoch, contents: Bytes) {
         let (start, dir) = {
             let log = self.parts.context.metadata.log.lock();
@@ -59,7 +58,7 @@ impl Task {
         Ok(())
     }
 
-    /// Removes old snapshots, and the records before the next one, while there are too many or they are too old.
+    /// Enforces retention: removes the oldest snapshot and the records before the next one, until the limits are met.
     pub(super) async fn clean(&mut self) -> Result<(), Stopped> {
         let context = self.parts.context.clone();
         let log = &context.metadata.log;
@@ -88,7 +87,7 @@ impl Task {
         }
     }
 
-    /// Removes the snapshots before `start`. Syncs the directory, so that the removed files and segments stay away.
+    /// Removes the snapshots before `start`. Syncs the directory, so that deleted files do not reappear after a crash.
     async fn forget_before(&mut self, start: OffsetAndEpoch) -> Result<(), Stopped> {
         let forgotten = self.snapshots.forget_before(start);
         let forgotten = self.check(forgotten)?;

@@ -1,4 +1,4 @@
-//! The quotas of clients, as this broker's connections share them.
+//! The client quota state that all connections of a broker share.
 
 use std::sync::atomic::Ordering;
 
@@ -15,22 +15,22 @@ use crate::{
     },
 };
 
-/// The use that a rate limits.
+/// The resource that a rate quota limits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Measure {
     /// `producer_byte_rate`
     BytesIn,
     /// `consumer_byte_rate`
     BytesOut,
-    /// `request_percentage`: the time of one thread, in percent.
+    /// `request_percentage`: processing time, in percent of one thread.
     Work,
 }
 
-/// The quotas of clients, and how much of them is used.
+/// The configured client quotas and their current usage.
 pub struct ClientQuotas {
-    /// False if no client has a quota, so that requests need no lock.
+    /// False if no quota is configured, which lets requests skip the lock.
     is_set: AtomicBool,
-    /// The longest wait for work and for connections, as in Kafka.
+    /// The cap on the throttle time of request and connection quotas: one window, as in Kafka.
     longest_wait: Duration,
     state: Lock<Meters>,
 }
@@ -73,18 +73,18 @@ impl ClientQuotas {
         self.is_set.load(Ordering::Relaxed)
     }
 
-    /// Counts what the client has used. Returns how long it must not use more.
+    /// Records usage and returns the throttle time.
     pub fn count(&self, now: Instant, who: Who<'_>, measure: Measure, amount: f64) -> Duration {
         let wait = self.state.lock().of(measure).count(now, who, amount);
         if measure == Measure::Work { wait.min(self.longest_wait) } else { wait }
     }
 
-    /// Returns the most that the client can use at once without being throttled for certain.
+    /// Returns the largest single amount that does not exceed the quota by itself; `None` without a quota.
     pub fn most_at_once(&self, who: Who<'_>, measure: Measure) -> Option<f64> {
         self.state.lock().of(measure).most_at_once(who)
     }
 
-    /// Counts partitions that the client creates or deletes.
+    /// Charges created or deleted partitions to the controller mutation quota (KIP-599).
     pub fn take_partitions(
         &self,
         now: Instant,
@@ -95,7 +95,7 @@ impl ClientQuotas {
         self.state.lock().partitions.take(now, who, partitions as f64, is_strict)
     }
 
-    /// Counts a connection of an address. Returns how long one too many is held before it is closed.
+    /// Records a connection from an address. If it exceeds the rate, returns how long to hold it before closing it.
     pub fn admit(&self, now: Instant, address: &str) -> Duration {
         if !self.is_set() {
             return Duration::ZERO;

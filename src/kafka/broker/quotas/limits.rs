@@ -1,4 +1,4 @@
-//! The limits of one kind of quota, and which of them counts for a client (`DefaultQuotaCallback`).
+//! The configured limits of one quota type, and which of them applies to a client (`DefaultQuotaCallback`).
 
 use retrial_metadata::{
     ClientQuotas, QuotaEntity,
@@ -6,7 +6,7 @@ use retrial_metadata::{
 };
 use retrial_types::SortedMap;
 
-/// Whether a limit is for the client's own name, for all names without one, or for none.
+/// How a quota entity specifies the user or client id: by name, as the default, or not at all.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Part {
     Own,
@@ -14,7 +14,7 @@ enum Part {
     Absent,
 }
 
-/// By user and client id, the most special one first.
+/// The precedence of (user, client id) entities, most specific first.
 const ORDER: [(Part, Part); 8] = [
     (Part::Own, Part::Own),
     (Part::Own, Part::Default),
@@ -26,14 +26,15 @@ const ORDER: [(Part, Part); 8] = [
     (Part::Absent, Part::Default),
 ];
 
-/// A client by its user and its client id.
+/// A client's identity for quotas.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Who<'a> {
     pub user: &'a str,
     pub client_id: &'a str,
 }
 
-/// The user and the client id whose use counts together. One of them is empty if all of its names share the quota.
+/// The user and client id under which usage is aggregated. A part is empty if the quota is shared across all its
+/// values.
 pub(crate) type Sharing = (String, String);
 
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -47,7 +48,7 @@ impl Limits {
         Limits(limits.collect())
     }
 
-    /// Returns the limit of a client, and with whom it shares it; `None` without a limit.
+    /// Returns the key under which a client's usage is aggregated, and its limit; `None` without a limit.
     pub(crate) fn find(&self, who: Who<'_>) -> Option<(Sharing, f64)> {
         if self.0.is_empty() {
             return None;
@@ -59,7 +60,7 @@ impl Limits {
             {
                 let name = match part {
                     Part::Absent => continue,
-                    // A client without a name has no quota by that name.
+                    // An empty name matches neither a named entity nor the default one.
                     _ if name.is_empty() => return None,
                     Part::Own => Some(name.to_owned()),
                     Part::Default => None,
@@ -81,7 +82,7 @@ impl Limits {
     }
 }
 
-/// Returns the name by which clients share a quota. It is empty if the quota does not depend on that part.
+/// Returns one part of the aggregation key, which is empty if the quota does not depend on that part.
 fn shared(part: Part, name: &str) -> String {
     match part {
         Part::Absent => String::new(),

@@ -1,4 +1,4 @@
-//! The use of a client's quotas by one request, and how long the client must wait for its next one.
+//! Charges one request to its client's quotas, and computes the throttle time.
 
 use std::{future::poll_fn, pin::pin, task::Poll};
 
@@ -24,10 +24,10 @@ pub struct Meter {
 
 #[derive(Default)]
 struct Used {
-    /// Work that was not counted yet, and since when more is done.
+    /// Processing time that has not been charged yet.
     work: Duration,
     since: Instant,
-    /// The longest wait that any quota asks for.
+    /// The longest throttle time of any quota.
     wait: Duration,
 }
 
@@ -51,7 +51,7 @@ impl Meter {
         Who { user: self.user.name(), client_id: &self.client_id }
     }
 
-    /// Does the request's work. The time in which it waits for something is none.
+    /// Runs a request and measures its processing time: the time spent in `poll`, excluding waits.
     pub(crate) async fn run<T>(&self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         let work = poll_fn(|context| {
@@ -63,7 +63,7 @@ impl Meter {
         work.await
     }
 
-    /// Moves the time since the last look to the work.
+    /// Adds the time since the last measurement to the processing time.
     fn take_time(&self) {
         let now = self.context.now();
         let used = &mut *self.used.lock();
@@ -71,13 +71,13 @@ impl Meter {
         used.since = now;
     }
 
-    /// Counts bytes of the request or its answer. Returns how long the client must wait.
+    /// Charges bytes of the request or response. Returns the throttle time.
     pub(crate) fn count(&self, measure: Measure, bytes: usize) -> Duration {
         let wait = self.quotas.count(self.context.now(), self.who(), measure, bytes as f64);
         self.wait(wait)
     }
 
-    /// Takes back bytes that are not sent.
+    /// Refunds bytes that were charged but not sent.
     pub(crate) fn take_back(&self, measure: Measure, bytes: usize) {
         self.quotas.count(self.context.now(), self.who(), measure, -(bytes as f64));
     }
@@ -86,7 +86,7 @@ impl Meter {
         self.quotas.most_at_once(self.who(), measure)
     }
 
-    /// Counts the work so far. Returns how long the client must wait.
+    /// Charges the processing time so far. Returns the throttle time.
     pub(crate) fn count_work(&self) -> Duration {
         self.take_time();
         let work = std::mem::take(&mut self.used.lock().work);
@@ -95,7 +95,7 @@ impl Meter {
         self.wait(wait)
     }
 
-    /// Makes the client wait at least that long. Returns the longest wait so far.
+    /// Raises the throttle time to at least `wait`, and returns it.
     pub(crate) fn wait(&self, wait: Duration) -> Duration {
         let mut used = self.used.lock();
         used.wait = used.wait.max(wait);

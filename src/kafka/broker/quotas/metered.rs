@@ -1,4 +1,4 @@
-//! One kind of quota: its limits, and what clients have used of it.
+//! One quota type: its limits and each client's usage.
 
 use crate::prelude::*;
 use crate::quotas::{
@@ -7,12 +7,12 @@ use crate::quotas::{
     tokens::Tokens,
 };
 
-/// Clients whose use is remembered before the first look for those that may be forgotten.
+/// The number of tracked clients at which expired entries are first swept.
 const ROOM: usize = 1000;
 
-/// The use of those who share a quota.
+/// The usage of the clients that share a quota.
 pub(crate) trait Use: Default {
-    /// True if the use is as if there had been none.
+    /// True if the usage has expired, so that dropping the entry changes nothing.
     fn is_over(&self, now: Instant, windows: Windows) -> bool;
 }
 
@@ -33,7 +33,7 @@ pub(crate) struct Metered<U> {
     pub limits: Limits,
     windows: Windows,
     used: BTreeMap<Sharing, U>,
-    /// The size of `used` at which it is cleared of what is over.
+    /// The size of `used` that triggers the next sweep.
     room: usize,
 }
 
@@ -42,7 +42,7 @@ impl<U: Use> Metered<U> {
         Metered { limits: Limits::default(), windows, used: BTreeMap::new(), room: ROOM }
     }
 
-    /// Returns the use of a client and its limit; `None` without a limit.
+    /// Returns a client's usage and limit; `None` without a limit.
     fn find(&mut self, now: Instant, who: Who<'_>) -> Option<(&mut U, f64)> {
         let (sharing, limit) = self.limits.find(who)?;
         Some((self.used(now, sharing), limit))
@@ -59,7 +59,7 @@ impl<U: Use> Metered<U> {
 }
 
 impl Metered<Rate> {
-    /// Counts what the client has used. Returns how long it must not use more.
+    /// Records usage and returns the throttle time.
     pub(crate) fn count(&mut self, now: Instant, who: Who<'_>, amount: f64) -> Duration {
         let windows = self.windows;
         let Some((rate, limit)) = self.find(now, who) else { return Duration::ZERO };
@@ -67,7 +67,7 @@ impl Metered<Rate> {
         rate.excess(now, windows, limit)
     }
 
-    /// Counts one of an address, unless there are too many. Returns how long it must wait then.
+    /// Records one connection from an address. If that would exceed the rate, records nothing and returns the delay.
     pub(crate) fn admit(&mut self, now: Instant, address: &str) -> Duration {
         let windows = self.windows;
         let Some(limit) = self.limits.of_address(address) else { return Duration::ZERO };
@@ -80,7 +80,7 @@ impl Metered<Rate> {
         excess
     }
 
-    /// Returns the most that the client can use at once without being throttled for certain.
+    /// Returns the largest single amount that does not exceed the quota by itself; `None` without a quota.
     pub(crate) fn most_at_once(&self, who: Who<'_>) -> Option<f64> {
         let (_, limit) = self.limits.find(who)?;
         Some(limit * (self.windows.span() - self.windows.length).as_secs_f64())
@@ -88,8 +88,8 @@ impl Metered<Rate> {
 }
 
 impl Metered<Tokens> {
-    /// Takes tokens. A strict quota gives none to a client that owes some. Returns how long the client owes tokens, if
-    /// that concerns this request.
+    /// Takes tokens from the client's bucket. If the bucket is in debt, a strict quota rejects the request and a
+    /// lenient one grants it with a throttle time.
     pub(crate) fn take(
         &mut self,
         now: Instant,
@@ -115,9 +115,9 @@ impl Metered<Tokens> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Taken {
     All,
-    /// The client got them, and must wait for its next request.
+    /// Granted, but the client is throttled for this long.
     OnCredit(Duration),
-    /// The client got none, and may try again then.
+    /// Rejected; the client may retry after this long.
     Nothing(Duration),
 }
 

@@ -1,7 +1,7 @@
-//! Quotas: how much of the broker clients may use, and the throttling of those that use more (KIP-13, KIP-219).
+//! Quotas: limits on clients' use of the broker, enforced by throttling (KIP-13, KIP-219).
 //!
-//! `rate`, `tokens`, `limits` and `metered` are sans-io. `client_quotas` shares them between connections, and `meter` is
-//! the use of one request. `replication` throttles the copying of partitions between brokers.
+//! `rate`, `tokens`, `limits` and `metered` are sans-io. `client_quotas` shares them between connections, `meter`
+//! charges one request, and `throttle_time` writes the result into responses. `replication` throttles replication.
 
 pub(crate) mod client_quotas;
 pub(crate) mod limits;

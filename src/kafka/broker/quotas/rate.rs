@@ -1,4 +1,4 @@
-//! The rate of something over the last windows of time (`Rate` over `SampledStat`).
+//! A rate measured over sliding sample windows (`Rate` over `SampledStat`).
 
 use crate::prelude::*;
 
@@ -10,7 +10,7 @@ pub(crate) struct Windows {
 }
 
 impl Windows {
-    /// Returns the settings whose names begin with `quota`.
+    /// Reads `{quota}.window.num` and `{quota}.window.size.seconds`.
     pub(crate) fn of(settings: &Settings, quota: &str) -> Self {
         let count = settings.int(&format!("{quota}.window.num"));
         let seconds = settings.int(&format!("{quota}.window.size.seconds"));
@@ -24,7 +24,7 @@ impl Windows {
     }
 }
 
-/// `samples` are in order, and each begins a window's length after the one before, or later.
+/// `samples` are in time order, and start at least one window apart.
 #[derive(Default, Debug)]
 pub(crate) struct Rate {
     samples: VecDeque<Sample>,
@@ -38,7 +38,7 @@ struct Sample {
 }
 
 impl Rate {
-    /// Adds a value, which may be negative to take back another.
+    /// Adds a value. A negative one cancels an earlier one.
     pub(crate) fn record(&mut self, now: Instant, windows: Windows, value: f64) {
         match self.samples.back_mut() {
             Some(sample) if now - sample.start < windows.length => {
@@ -47,7 +47,7 @@ impl Rate {
             }
             _ => self.samples.push_back(Sample { start: now, last: now, value }),
         }
-        // One more than there are windows: the oldest may begin before them and reach into them.
+        // Keep one extra sample: the oldest can start before the measured span and extend into it.
         if self.samples.len() > windows.count as usize + 1 {
             self.samples.pop_front();
         }
@@ -58,14 +58,14 @@ impl Rate {
         self.samples.back().is_none_or(|sample| now - sample.last >= windows.span())
     }
 
-    /// Returns how long nothing may be recorded until the rate is back within the limit (`QuotaUtils.throttleTime`).
+    /// Returns the time without further usage after which the rate is within the limit (`QuotaUtils.throttleTime`).
     pub(crate) fn excess(&mut self, now: Instant, windows: Windows, limit: f64) -> Duration {
         let rate = self.sum(now, windows) / self.window(now, windows).as_secs_f64();
         let seconds = (rate - limit) / limit * self.window(now, windows).as_secs_f64();
         to_millis(seconds)
     }
 
-    /// True if the rate is over the limit, where a rate that has just begun counts as it is (`SimpleRate`).
+    /// True if the rate exceeds the limit, measured over the elapsed time instead of all windows (`SimpleRate`).
     pub(crate) fn is_above(&mut self, now: Instant, windows: Windows, limit: f64) -> bool {
         let sum = self.sum(now, windows);
         let since = self.samples.front().map_or(Duration::ZERO, |oldest| now - oldest.start);
@@ -77,7 +77,7 @@ impl Rate {
         self.samples.iter().map(|sample| sample.value).sum()
     }
 
-    /// Returns the time that counts: all windows but the last, and as much of that as has passed.
+    /// Returns the time span to divide by: the elapsed time, padded to at least `count - 1` full windows.
     fn window(&self, now: Instant, windows: Windows) -> Duration {
         let elapsed = self.samples.front().map_or(Duration::ZERO, |oldest| now - oldest.start);
         let full = (elapsed.as_nanos() / windows.length.as_nanos()) as u32;
@@ -86,7 +86,7 @@ impl Rate {
     }
 }
 
-/// Rounds to milliseconds, as which clients are told a throttle time. Negative times are none.
+/// Rounds to whole milliseconds, the unit of `throttle_time_ms`. Negative values become zero.
 pub(crate) fn to_millis(seconds: f64) -> Duration {
     Duration::from_millis((seconds * 1000.0).round().clamp(0.0, f64::from(i32::MAX)) as u64)
 }
@@ -101,7 +101,7 @@ mod tests {
         Instant::from_nanos((seconds * 1e9) as u64)
     }
 
-    /// The example in `ClientQuotaManagerTest.testQuotaViolation`: 10 windows of 1 s and a half one.
+    /// The example in `ClientQuotaManagerTest.testQuotaViolation`: ten and a half windows of 1 s.
     #[test]
     fn a_burst_waits_until_its_average_is_within_the_limit() {
         let mut rate = Rate::default();

@@ -1,6 +1,6 @@
-//! Throttles of replication (`ReplicationQuotaManager`): how fast replicas that are not in sync may be copied.
+//! Replication quotas (`ReplicationQuotaManager`, KIP-73): limits on the rate at which out-of-sync replicas catch up.
 //!
-//! `kafka-reassign-partitions --throttle` sets the rates of brokers, and names the replicas in the settings of topics.
+//! `kafka-reassign-partitions --throttle` sets the rates as broker configs and lists the replicas in topic configs.
 
 use std::sync::atomic::Ordering;
 
@@ -10,7 +10,7 @@ use crate::{
     quotas::rate::{Rate, Windows},
 };
 
-/// The side of a copy that a throttle limits.
+/// The side of replication that a quota limits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Side {
     Leader,
@@ -18,7 +18,7 @@ pub enum Side {
 }
 
 impl Side {
-    /// Returns the setting of brokers for the rate, and that of topics for the replicas.
+    /// Returns the names of the broker setting for the rate and of the topic setting for the replicas.
     fn settings(self) -> (&'static str, &'static str) {
         match self {
             Side::Leader => {
@@ -31,11 +31,11 @@ impl Side {
     }
 }
 
-/// The rates at which throttled replicas are copied, as leader and as follower.
+/// The leader-side and follower-side replication quotas of this broker.
 pub struct ReplicationQuotas {
     node: BrokerId,
     windows: Windows,
-    /// False if no replica is throttled, so that fetches need no lock.
+    /// False if no replica is throttled, which lets fetches skip the lock.
     is_set: AtomicBool,
     leader: Lock<Throttle>,
     follower: Lock<Throttle>,
@@ -43,7 +43,7 @@ pub struct ReplicationQuotas {
 
 #[derive(Default)]
 struct Throttle {
-    /// Bytes a second; `None` for no limit.
+    /// Bytes per second; `None` for no limit.
     limit: Option<f64>,
     replicas: SortedMap<TopicName, Replicas>,
     copied: Rate,
@@ -57,7 +57,7 @@ enum Replicas {
 }
 
 impl Replicas {
-    /// Reads `*`, or `partition:broker` with commas between.
+    /// Parses `*`, or a comma-separated list of `partition:broker` pairs.
     fn read(text: &str, node: BrokerId) -> Self {
         if text.trim() == "*" {
             return Replicas::All;
@@ -97,12 +97,12 @@ impl ReplicationQuotas {
         throttle.lock()
     }
 
-    /// True if there is any throttle.
+    /// True if any replica is throttled.
     pub(crate) fn is_set(&self) -> bool {
         self.is_set.load(Ordering::Relaxed)
     }
 
-    /// True if the partition must not be copied now, unless its replica is in sync.
+    /// True if the partition is throttled and the quota is exceeded. The caller exempts in-sync replicas.
     pub(crate) fn holds_back(&self, side: Side, now: Instant, id: &TopicPartition) -> bool {
         if !self.is_set() {
             return false;
@@ -112,7 +112,7 @@ impl ReplicationQuotas {
         limit.is_some_and(|limit| throttle.copied.is_above(now, self.windows, limit))
     }
 
-    /// Counts bytes that were copied. Those of replicas in sync count too, so that all together keep the rate.
+    /// Records replicated bytes. In-sync replicas count too, so that the quota bounds the total.
     pub(crate) fn count(&self, side: Side, now: Instant, id: &TopicPartition, bytes: usize) {
         if bytes == 0 || !self.is_set() {
             return;
@@ -135,7 +135,7 @@ impl ReplicationQuotas {
             let nodes = [self.node.to_string(), String::new()];
             throttle.limit =
                 nodes.iter().find_map(|node| image.broker_config(node)?.get(rate)?.parse().ok());
-            // There may be many topics, and mostly there is no rate.
+            // Avoid scanning all topics in the common case that no rate is set.
             throttle.replicas = match throttle.limit {
                 Some(_) => throttled.collect(),
                 None => SortedMap::new(),

@@ -1,12 +1,12 @@
-//! The field of answers that tells a client how long it is throttled (`ThrottleTimeMs`).
+//! Patches `ThrottleTimeMs` into encoded responses.
 
 use crate::prelude::*;
 
-/// A frame begins with its length and the correlation id.
+/// Size of the length prefix and the correlation id.
 const HEAD_BYTES: usize = 8;
 
-/// Returns the position of the field in the frame of an answer. `None` if the answer has no such field, or if others
-/// without a fixed length precede it, as in those to Produce and ApiVersions.
+/// Returns the field's byte position in a response frame. `None` if the response has no such field, or if
+/// variable-length fields precede it, as in Produce and ApiVersions.
 fn position(api: ApiKey, version: i16) -> Option<usize> {
     let (since, before) = match api {
         ApiKey::Produce
@@ -36,7 +36,7 @@ fn position(api: ApiKey, version: i16) -> Option<usize> {
     (version >= since).then_some(HEAD_BYTES + tags + before)
 }
 
-/// Writes the time into an answer, if it has none yet or a shorter one. Returns the time in the answer.
+/// Raises the throttle time in a response to at least `wait`, and returns the resulting time.
 pub(crate) fn write(frame: &mut [u8], api: ApiKey, version: i16, wait: Duration) -> Duration {
     let field = position(api, version).and_then(|at| frame.get_mut(at..at + 4)?.try_into().ok());
     let Some(field): Option<&mut [u8; 4]> = field else { return wait };
@@ -45,7 +45,7 @@ pub(crate) fn write(frame: &mut [u8], api: ApiKey, version: i16, wait: Duration)
     Duration::from_millis(wait.unsigned_abs().into())
 }
 
-/// Returns the time as the field has it.
+/// Converts a duration to the field's milliseconds, saturating.
 pub(crate) fn to_field(wait: Duration) -> i32 {
     i32::try_from(wait.as_millis()).unwrap_or(i32::MAX)
 }

@@ -1,12 +1,12 @@
-//! A bucket of tokens, which fills at the rate of a quota (`TokenBucket`).
+//! A token bucket that refills at the quota's rate (`TokenBucket`).
 //!
-//! A request is admitted as long as the bucket is not overdrawn, however many tokens it takes. So a large one is not
-//! refused for ever, and those after it wait longer.
+//! A request is admitted whenever the bucket is not overdrawn, however many tokens it takes. A large request is
+//! therefore never starved; the requests after it wait longer instead.
 
 use crate::prelude::*;
 use crate::quotas::rate::{Windows, to_millis};
 
-/// `None` is a bucket that nothing was taken from. It is full, whatever its size.
+/// `left` is `None` for an unused bucket, which is full whatever its size.
 #[derive(Default, Debug)]
 pub(crate) struct Tokens {
     left: Option<(Instant, f64)>,
@@ -27,7 +27,7 @@ impl Tokens {
         self.full_at = now + to_millis((rate * windows.span().as_secs_f64() - left) / rate);
     }
 
-    /// Returns how long the bucket is overdrawn.
+    /// Returns the time until the bucket is no longer overdrawn.
     pub(crate) fn debt(&self, now: Instant, windows: Windows, rate: f64) -> Duration {
         to_millis(-self.left(now, windows, rate) / rate)
     }

@@ -1,7 +1,7 @@
-//! Asks the controller to change ISRs (`AlterPartitionManager`).
+//! Sends ISR changes to the controller (`AlterPartitionManager`).
 //!
-//! One request at a time is on its way, with all changes since the last one. It is repeated until the controller has
-//! answered for each partition.
+//! One request is in flight at a time, carrying all changes since the previous one. It is retried until the controller
+//! has returned a result for each partition.
 
 use kafka_protocol::messages::{
     alter_partition_request::{BrokerState, PartitionData, TopicData},
@@ -18,9 +18,9 @@ use crate::{
     storage::logs::Logs,
 };
 
-/// As brokers of one version speak it to each other.
+/// The AlterPartition version used between nodes.
 const VERSION: i16 = 3;
-/// Pause before a request that failed as a whole is repeated (`AlterPartitionManager`).
+/// The backoff after a request that failed as a whole (`AlterPartitionManager`).
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 pub(crate) struct AlterPartitionTask {
@@ -68,7 +68,7 @@ impl AlterPartitionTask {
         }
     }
 
-    /// Returns the controller's answers by partition; none if it did not take the request.
+    /// Returns the controller's results by partition; empty if the request failed as a whole.
     async fn ask(&mut self, changes: &[IsrChange]) -> SortedMap<(Uuid, i32), PartitionAnswer> {
         let request = self.request(changes);
         match self.channel.ask(VERSION, &request).await {

@@ -1,10 +1,10 @@
-//! Tells the controller in which log directory replicas are (`AssignmentsManager`, KIP-858).
+//! Reports to the controller which log directory holds each replica (`AssignmentsManager`, KIP-858).
 //!
-//! The metadata has a directory for each replica. If the replica is in another one, for example because the disk was
-//! replaced, the broker must say so, because the controller lets it lead only then. The task starts with the first such
-//! replica. One request at a time is on its way, with all replicas since the last one.
+//! The metadata records a directory for each replica. If the replica is in a different one, for example after a disk
+//! replacement, the broker must report that before the controller lets it lead. The task starts with the first such
+//! replica. One request is in flight at a time, carrying all replicas since the previous one.
 //!
-//! Departures: brokers have one directory, so there is never a choice. Pauses are without jitter.
+//! Departures from Kafka: a broker has a single directory, and the backoff has no jitter.
 
 use kafka_protocol::messages::assign_replicas_to_dirs_request::{
     DirectoryData, PartitionData, TopicData,
@@ -18,18 +18,17 @@ use crate::controller::{
 use crate::prelude::*;
 
 const VERSION: i16 = 0;
-/// The pause before a request, which gathers replicas, and the first one after a failure
-/// (`AssignmentsManager.STANDARD_BACKOFF`).
+/// The batching delay before a request, and the initial backoff (`AssignmentsManager.STANDARD_BACKOFF`).
 const PAUSE: Duration = Duration::from_millis(100);
-/// Pauses double up to this after failures.
+/// The cap on the exponential backoff.
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 /// `AssignReplicasToDirsRequest.MAX_ASSIGNMENTS_PER_REQUEST`.
 const MAX_PER_REQUEST: usize = 2250;
 
-/// The topic's id and the partition of a replica.
+/// A replica's topic id and partition index.
 pub(crate) type ReplicaOf = (Uuid, i32);
 
-/// The replicas that the controller believes to be elsewhere.
+/// The replicas whose directory in the metadata is out of date.
 pub(crate) struct Assignments {
     pub registration: Arc<Registration>,
     channels: ControllerChannels,
@@ -54,7 +53,8 @@ impl Assignments {
         self.channels.context.config.broker_id
     }
 
-    /// Checks where new metadata has this broker's replica (`ReplicaManager.maybeUpdateTopicAssignment`).
+    /// Queues the replica if new metadata assigns it to a different directory
+    /// (`ReplicaManager.maybeUpdateTopicAssignment`).
     pub(crate) fn check(
         self: &Arc<Self>,
         replica: ReplicaOf,
@@ -102,8 +102,7 @@ impl Assignments {
         }
     }
 
-    /// Sends what there is to tell. Returns true if the controller took the request. Replicas that it did not take stay
-    /// for the next request.
+    /// Sends the pending assignments. Returns false if the request failed as a whole. Rejected replicas stay pending.
     async fn tell(&self, channel: &mut ControllerChannel) -> bool {
         let replicas = self.take_valid();
         if replicas.is_empty() {
@@ -126,7 +125,7 @@ impl Assignments {
         true
     }
 
-    /// Takes as many replicas as fit a request, without those that are not this broker's any more (`Assignment.valid`).
+    /// Takes as many replicas as fit in one request, dropping those that have left this broker (`Assignment.valid`).
     fn take_valid(&self) -> SortedSet<ReplicaOf> {
         let image = self.channels.context.metadata.applied_image();
         let mut state = self.state.lock();

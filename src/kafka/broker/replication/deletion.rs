@@ -1,7 +1,7 @@
-//! Removes partitions whose topic was deleted or that were moved to other brokers, and their directories.
+//! Removes the replicas, and their directories, of partitions that were deleted or reassigned to other brokers.
 //!
-//! Departure: directories of topics that are not in the metadata stay where they are. Kafka moves them aside once it has
-//! caught up.
+//! Departure from Kafka: stray directories of topics that are not in the metadata are left in place. Kafka renames them
+//! once it has caught up.
 
 use crate::prelude::*;
 use crate::{
@@ -14,7 +14,7 @@ use crate::{
     },
 };
 
-/// Removes the partitions that are not this broker's any more.
+/// Removes the replicas that are no longer assigned to this broker.
 pub(crate) struct Deletion {
     pub logs: Logs,
     pub fetchers: Arc<Fetchers>,
@@ -50,7 +50,7 @@ impl Deletion {
         }
         if some {
             sync_names(&*context.disk).await?;
-            // A new topic of the same name must not be opened with these partitions' offsets.
+            // A recreated topic must not inherit these partitions' checkpointed offsets.
             self.logs.checkpoints.partitions_removed().await;
         }
         Ok(())

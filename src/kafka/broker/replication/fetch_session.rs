@@ -1,10 +1,10 @@
-//! A follower's side of a fetch session (KIP-227): its requests name only the partitions that have changed.
+//! The follower's side of a fetch session (KIP-227, `FetchSessionHandler`): its requests list only changed partitions.
 
 use std::cmp::Ordering;
 
 use crate::{fetch_sessions::session::next_epoch, prelude::*};
 
-/// The topic's id and the number of a partition.
+/// A topic id and a partition index.
 pub(crate) type Key = (Uuid, i32);
 
 /// A partition in a Fetch request.
@@ -16,17 +16,16 @@ pub(crate) struct Wanted {
     pub log_start: Offset,
 }
 
-/// The session with one leader. Both sides agree on `epoch`, and the leader knows `told`, which is in the order of
-/// keys.
+/// The session with one leader. `told` is what the leader has cached, sorted by key.
 #[derive(Default, Debug)]
 pub(crate) struct ClientSession {
-    /// 0 for none: then each request names all.
+    /// 0 without a session, in which case every request is a full one.
     id: i32,
     epoch: i32,
     told: Vec<(Key, Wanted)>,
 }
 
-/// The next request.
+/// The session fields and partitions of the next request.
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) struct SessionRequest {
     pub session_id: i32,
@@ -36,7 +35,7 @@ pub(crate) struct SessionRequest {
 }
 
 impl ClientSession {
-    /// For a request that is to fetch all that is `wanted`, in the order of keys.
+    /// Builds the request for all of `wanted`, which is sorted by key, as a diff against the leader's cache.
     pub(crate) fn ask(&mut self, wanted: Vec<(Key, Wanted)>) -> SessionRequest {
         let mut changed = Vec::new();
         let mut forgotten = Vec::new();
@@ -59,8 +58,8 @@ impl ClientSession {
         SessionRequest { session_id: self.id, session_epoch: self.epoch, changed, forgotten }
     }
 
-    /// For a request that fetches the same partitions as the last one, and these otherwise. `None` if one of them is new,
-    /// or there is no session.
+    /// A cheaper [`Self::ask`] for an unchanged set of partitions: `wanted` holds only those whose parameters may have
+    /// changed. Returns `None` if one of them is new or there is no session.
     pub(crate) fn ask_again(&mut self, mut wanted: Vec<(Key, Wanted)>) -> Option<SessionRequest> {
         wanted.sort_by_key(|(key, _)| *key);
         let places =
@@ -81,8 +80,7 @@ impl ClientSession {
         Some(SessionRequest { session_id, session_epoch, changed, forgotten: Vec::new() })
     }
 
-    /// Takes in an answer's head. An error tells that the session is gone and the request is to be made
-    /// again in full, or what else is wrong.
+    /// Applies a response's top-level fields. Any error resets the session, so that the next request is a full one.
     pub(crate) fn answered(&mut self, response: &FetchResponse) -> Result<(), ResponseError> {
         if response.error_code != 0 {
             self.reset();
@@ -94,7 +92,7 @@ impl ClientSession {
         Ok(())
     }
 
-    /// After an answer that did not come: whether the leader took the request is not known.
+    /// Drops the session, for example after a lost response, when it is unknown whether the leader applied the request.
     pub(crate) fn reset(&mut self) {
         *self = ClientSession::default();
     }
@@ -147,7 +145,7 @@ mod tests {
         let ask = session.ask(wanted(&[(0, 5)]));
         assert_eq!((ask.session_id, ask.session_epoch, ask.changed.len()), (0, 0, 1));
         assert_eq!(session.ask_again(Vec::new()), None, "there is no session");
-        // A leader that has no room keeps none.
+        // A leader whose cache is full creates no session.
         answer(&mut session, 0, 0);
         assert_eq!(session.ask(wanted(&[(0, 5)])).changed.len(), 1);
     }

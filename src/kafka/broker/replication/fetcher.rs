@@ -1,14 +1,15 @@
-//! Fetches partitions from their leaders, with one task for each leader (`ReplicaFetcherThread`).
+//! Replica fetchers: one task per leader (`ReplicaFetcherThread`).
 //!
-//! In each round the replicas say what they want to know, and each kind of question goes in one request for all
-//! partitions. The first requests ask where epochs end and where the leaders' logs begin and end. Then Fetch waits at
-//! the leader for records. `num.replica.fetchers` is not modelled.
+//! Each round collects the replicas' next queries and sends one request per kind for all partitions: first
+//! OffsetForLeaderEpoch and ListOffsets, then a Fetch, which long-polls at the leader. `num.replica.fetchers` is not
+//! modelled.
 //!
-//! A follower that has not synced what `flush.messages` asks for does not fetch more, because its next request would
-//! acknowledge it.
+//! A follower does not fetch until it has synced what `flush.messages` requires, because its next fetch offset would
+//! acknowledge those records.
 //!
-//! Departure from Kafka: a truncation is synced before the next round writes over it. Otherwise a power loss may undo a
-//! part of it and leave old records among new ones, and the follower would go on as if it had the leader's records.
+//! Departure from Kafka: a truncation is synced before the next round overwrites the truncated range. Otherwise a power
+//! loss could partly undo it and leave stale records among new ones, and the follower would carry on as if its log
+//! matched the leader's.
 
 use kafka_protocol::messages::{
     fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState},
@@ -32,15 +33,15 @@ use crate::{
     },
 };
 
-/// As brokers of one version speak them to each other.
+/// The request versions used between brokers.
 const FETCH_VERSION: i16 = 17;
 const EPOCH_VERSION: i16 = 4;
 const LIST_OFFSETS_VERSION: i16 = 9;
-/// `ListOffsetsRequest`'s questions that are no timestamps.
+/// The special timestamps of `ListOffsetsRequest`.
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 
-/// The parts that a fetcher uses.
+/// The components that a fetcher uses.
 #[derive(Clone)]
 struct Surroundings {
     context: Context,
@@ -49,8 +50,8 @@ struct Surroundings {
 }
 
 impl Surroundings {
-    /// True if the partition must wait for a throttle. One in sync does not, or it would leave the ISR
-    /// (`RemoteLeaderEndPoint.shouldFollowerThrottle`).
+    /// True if the replication quota delays the partition. An in-sync replica is exempt, or it would drop out of the
+    /// ISR (`RemoteLeaderEndPoint.shouldFollowerThrottle`).
     fn is_throttled(&self, id: &TopicPartition) -> bool {
         self.quotas.holds_back(Side::Follower, self.context.now(), id) && !self.is_in_sync(id)
     }
@@ -79,7 +80,7 @@ struct Fetcher {
 #[derive(Default)]
 struct Table {
     partitions: SortedMap<TopicPartition, Arc<Partition>>,
-    /// Counts the changes of the table.
+    /// Incremented on every change of the table.
     changes: u64,
 }
 
@@ -109,7 +110,7 @@ impl Fetchers {
         Fetchers { surroundings, by_leader: Lock::default() }
     }
 
-    /// Fetches the partition from this leader from now on, or from none.
+    /// Moves the partition to the fetcher for `leader`, starting one if necessary. `None` stops fetching it.
     pub(crate) fn assign(&self, partition: &Arc<Partition>, leader: Option<BrokerId>) {
         let mut by_leader = self.by_leader.lock();
         for fetcher in by_leader.values().filter(|fetcher| Some(fetcher.leader) != leader) {
@@ -141,7 +142,7 @@ impl Fetchers {
 }
 
 impl Fetcher {
-    /// Asks the replicas what they want to know.
+    /// Collects the replicas' next queries.
     fn collect(&self, followed: &mut Followed) -> Round {
         let table = self.table.lock();
         followed.update(table.changes, table.partitions.values());
@@ -158,7 +159,7 @@ impl Fetcher {
         let Surroundings { context, connector, .. } = &self.surroundings;
         let config = &context.config;
         let metadata = &context.metadata;
-        // Metadata that names a leader has its registration.
+        // An image that names a leader also has its registration.
         let Some(endpoint) = metadata.endpoint(self.leader) else { return };
         let timeout = config.broker.replication.request_timeout;
         let mut peer = connector.peer(config.node_address(&endpoint), timeout);
@@ -197,11 +198,11 @@ impl Fetcher {
     }
 }
 
-/// Syncs the logs one after the other. As in Kafka, where an append syncs within the fetcher's thread, all partitions of
-/// the leader wait for it.
+/// Syncs the logs sequentially. This delays all partitions of the leader, as in Kafka, where an append syncs on the
+/// fetcher thread.
 async fn sync(partitions: &[Arc<Partition>]) {
     for partition in partitions {
-        // An error stops the broker.
+        // A failed flush stops the broker by itself.
         let _ = partition.flush_until(|log| !log.awaits_sync()).await;
     }
 }
@@ -227,12 +228,12 @@ async fn ask(
         fetch(to, peer, session, followed, &mut truncated).await;
     }
     for partition in truncated {
-        // An error stops the broker.
+        // A failed flush stops the broker by itself.
         let _ = partition.flush().await;
     }
 }
 
-/// Gives a replica the answer to its question.
+/// Passes the leader's response to a replica.
 fn answer_replica(
     events: &dyn Observer,
     asked: &Asked,
@@ -294,7 +295,7 @@ fn wire_name(partition: &Partition) -> WireTopicName {
     WireTopicName(text(partition.id.topic.as_str()))
 }
 
-/// Puts the questions of one topic together.
+/// Groups consecutive queries by topic.
 fn by_topic<P>(
     asked: &[Asked<'_>],
     of: impl Fn(&Asked) -> P,
@@ -409,7 +410,7 @@ async fn fetch(
     };
     match session.answered(&response) {
         Ok(()) => {}
-        // The next request, at once, is a full one.
+        // Retry at once with a full request.
         Err(
             ResponseError::FetchSessionIdNotFound
             | ResponseError::InvalidFetchSessionEpoch

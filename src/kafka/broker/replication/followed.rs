@@ -1,7 +1,7 @@
-//! The partitions that a fetcher follows, and what they want to know from their leader.
+//! The partitions that a fetcher follows, and the next query of each to its leader.
 //!
-//! A question holds until its partition changes. So a round looks only at partitions that have changed, and a request of a
-//! fetch session only at those that were looked at since the last one.
+//! A query is cached until its partition changes. A round therefore re-examines only changed partitions, and an
+//! incremental fetch considers only those re-examined since the previous one.
 
 use retrial_replica::{FollowerRequest, Question};
 
@@ -13,36 +13,36 @@ use crate::{
 
 #[derive(Default)]
 pub(super) struct Followed {
-    /// The version of the fetcher's table for which the partitions were listed.
+    /// The version of the fetcher's table from which `partitions` was built.
     listed: Option<u64>,
     partitions: Vec<(Arc<Partition>, Option<Seen>)>,
-    /// The indexes of the partitions in the order of keys, because sessions know topics by their ids.
+    /// Indexes into `partitions`, sorted by topic id and partition, as the fetch session needs them.
     by_key: Vec<usize>,
-    /// The partitions that may ask otherwise than in the last Fetch; `None` for all.
+    /// The partitions whose query may have changed since the last Fetch; `None` for all.
     news: Option<Vec<usize>>,
 }
 
-/// The last question of a partition. It holds until the partition changes or the time has come.
+/// A partition's cached query, valid until the partition changes or `until` is reached.
 struct Seen {
     /// The partition's [`Partition::mutations`].
     mutations: u64,
     until: Instant,
     request: Option<FollowerRequest>,
     log_start: Offset,
-    /// True if a throttle holds the partition back.
+    /// True if the replication quota is delaying the partition.
     is_held_back: bool,
-    /// True if the partition asks nothing before its log is synced.
+    /// True if the log must be synced before the next request.
     awaits_sync: bool,
 }
 
-/// A question of a partition.
+/// A partition and its query.
 pub(super) struct Asked<'a> {
     pub partition: &'a Arc<Partition>,
     pub request: &'a FollowerRequest,
     log_start: Offset,
 }
 
-/// The kinds of questions of a round.
+/// Which kinds of requests a round must send.
 #[derive(Default)]
 pub(super) struct Round {
     /// The partitions whose logs must be synced before the next request, because of `flush.messages`.
@@ -50,15 +50,15 @@ pub(super) struct Round {
     pub epochs: bool,
     pub offsets: bool,
     pub fetches: bool,
-    /// When there may be more questions.
+    /// When a partition that is backing off may have a query again.
     pub next: Option<Instant>,
 }
 
-/// Tells whether a partition must wait, and for how long.
+/// A predicate for throttled partitions, and the backoff for them.
 pub(super) type Throttle<'a> = (&'a dyn Fn(&TopicPartition) -> bool, Duration);
 
 impl Followed {
-    /// Lists the partitions again if there are others.
+    /// Rebuilds the list of partitions if the table's version has changed.
     pub(super) fn update<'a>(
         &mut self,
         version: u64,
@@ -73,7 +73,7 @@ impl Followed {
         }
     }
 
-    /// Asks the replicas what they want to know from this leader.
+    /// Collects the replicas' next queries to this leader.
     pub(super) fn collect(
         &mut self,
         now: Instant,
@@ -113,7 +113,7 @@ impl Followed {
         round
     }
 
-    /// Returns the partitions of the next Fetch.
+    /// Builds the session fields and partitions of the next Fetch.
     pub(super) fn ask(&mut self, session: &mut ClientSession) -> SessionRequest {
         let news = self.news.replace(Vec::new());
         let wanted = |index: &usize| asked(&self.partitions[*index]).and_then(|it| it.wanted());
@@ -122,27 +122,27 @@ impl Followed {
         again.unwrap_or_else(|| session.ask(self.by_key.iter().filter_map(wanted).collect()))
     }
 
-    /// Returns the question that Fetch asks for a partition.
+    /// Returns a partition's query, if it is a fetch.
     pub(super) fn fetched(&self, of: Key) -> Option<Asked<'_>> {
         let at =
             self.by_key.binary_search_by_key(&of, |index| key(&self.partitions[*index].0)).ok()?;
         asked(&self.partitions[self.by_key[at]]).filter(Asked::is_fetch)
     }
 
-    /// Returns all questions that Fetch asks, in the order of keys.
+    /// Returns all fetch queries, sorted by key.
     pub(super) fn fetches(&self) -> Vec<Asked<'_>> {
         let in_order = self.by_key.iter().map(|index| &self.partitions[*index]);
         in_order.filter_map(asked).filter(Asked::is_fetch).collect()
     }
 
-    /// Returns the questions of one kind.
+    /// Returns the queries of one kind.
     pub(super) fn asked(&self, is_wanted: impl Fn(&Question) -> bool) -> Vec<Asked<'_>> {
         let asked = self.partitions.iter().filter_map(asked);
         asked.filter(|asked| is_wanted(&asked.request.question)).collect()
     }
 }
 
-/// Returns what a partition asks, unless a throttle holds it back.
+/// Returns a partition's query, unless it is throttled.
 fn asked((partition, seen): &(Arc<Partition>, Option<Seen>)) -> Option<Asked<'_>> {
     let seen = seen.as_ref().filter(|seen| !seen.is_held_back)?;
     Some(Asked { partition, request: seen.request.as_ref()?, log_start: seen.log_start })
@@ -157,7 +157,7 @@ impl Asked<'_> {
         matches!(self.request.question, Question::Fetch { .. })
     }
 
-    /// Returns the question as a fetch session knows it; `None` for another kind.
+    /// Converts a fetch query to a session entry; `None` for other kinds.
     fn wanted(&self) -> Option<(Key, Wanted)> {
         let Question::Fetch { offset, last_fetched_epoch } = self.request.question else {
             return None;
@@ -175,7 +175,7 @@ impl Round {
     }
 }
 
-/// Does what is due in a partition, and asks what it wants to know.
+/// Handles the replica's deadline if it is due, and takes its next query.
 fn look(partition: &Partition, now: Instant, leader: BrokerId) -> Seen {
     let mut state = partition.lock();
     if state.replica.next_deadline() <= now {

@@ -1,6 +1,5 @@
-//! Periodic work of a broker that has replicated partitions. It checks the ISRs of the partitions that it leads, asks
-//! the controller to change them, and stores high watermarks often. The work starts with the first replicated
-//! partition.
+//! Periodic work for replicated partitions: shrinking the ISRs that this broker leads, sending the changes to the
+//! controller, and checkpointing high watermarks. It starts with the first replicated partition.
 
 use crate::prelude::*;
 use crate::{
@@ -11,7 +10,7 @@ use crate::{
 
 pub(crate) struct IsrChecks {
     upkeep: Arc<LogUpkeep>,
-    /// `None` once it has started.
+    /// `None` once the task has been spawned.
     alter_partition: Lock<Option<AlterPartitionTask>>,
     /// The earliest scheduled check.
     scheduled: Lock<Option<Instant>>,
@@ -38,7 +37,7 @@ impl IsrChecks {
         }
     }
 
-    /// Schedules a check for when the partition's leader needs one, unless there is an earlier one.
+    /// Schedules a check at the leader's next deadline, unless an earlier one is scheduled.
     pub(crate) fn schedule(self: &Arc<Self>, partition: &Partition) {
         let state = partition.lock();
         let next = state.leads().map_or(Instant::FAR_FUTURE, |_| state.replica.next_deadline());
@@ -51,7 +50,7 @@ impl IsrChecks {
         }
     }
 
-    /// Checks the ISRs of all partitions that this broker leads, which are due at the same time.
+    /// Checks the ISRs of all partitions that this broker leads, with one timer for all of them.
     fn check(self: &Arc<Self>) {
         *self.scheduled.lock() = None;
         for partition in self.upkeep.logs.partitions.all() {

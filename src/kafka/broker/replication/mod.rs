@@ -1,4 +1,4 @@
-//! Replicated partitions: they follow the metadata, fetch from their leaders, and ask the controller to change ISRs.
+//! Replication: creating and deleting replicas as the metadata changes, fetching from leaders, and changing ISRs.
 
 pub(crate) mod alter_partition;
 pub(crate) mod assignments;

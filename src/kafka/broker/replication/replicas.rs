@@ -1,4 +1,4 @@
-//! Brings the replicas on this broker up to the metadata (`ReplicaManager.applyDelta`).
+//! Applies metadata changes to this broker's replicas (`ReplicaManager.applyDelta`).
 
 use retrial_metadata::PartitionDelta;
 
@@ -24,7 +24,7 @@ impl Subscriber for Replicas {
 }
 
 impl Replicas {
-    /// Opens the logs of new replicas, and gives all changed ones their metadata.
+    /// Opens the logs of new replicas, and passes the new metadata to every changed one.
     async fn apply_changed(&self, change: &ImageChange) -> Result<(), LogError> {
         let image = &change.after;
         let changes = image.partitions_changed_since(&change.before);
@@ -59,7 +59,8 @@ impl Replicas {
         let leads = image.has_leader() && image.leader == self.opener.logs.context.config.broker_id;
         let is_in_sync =
             image.has_leader() && image.isr.contains(&self.opener.logs.context.config.broker_id);
-        // A broker that leaves stops fetching where it is out of the ISR (`ReplicaManager.applyLocalFollowersDelta`).
+        // During a controlled shutdown, stop fetching partitions for which this broker is out of the ISR
+        // (`ReplicaManager.applyLocalFollowersDelta`).
         if self.assignments.registration.is_stopping() && !leads && !is_in_sync {
             self.fetchers.forget(&partition.id);
         } else if let Some(leader) = leader {

@@ -1,7 +1,7 @@
-//! Jobs that wait for the disk, and the one task that runs them.
+//! A queue of jobs that wait for the disk, and the task that runs them.
 //!
-//! Timers feed the queue and never wait for it, so a slow disk delays no timer. A job that somebody may wait for goes
-//! before the background jobs. Those run one after the other and let the others in between.
+//! Timers push jobs and never wait for them, so a slow disk delays no timer. Foreground jobs, which a request may
+//! depend on, have priority. Background jobs run one at a time, interleaved with them.
 
 use crate::{prelude::*, runtime::shutdown::Shutdown};
 
@@ -18,7 +18,7 @@ pub struct DiskQueue {
 struct Queue {
     jobs: VecDeque<Job>,
     background: VecDeque<Job>,
-    /// The task has ended: no job runs any more.
+    /// The task has stopped, and new jobs are dropped.
     is_closed: bool,
 }
 
@@ -40,14 +40,14 @@ impl DiskQueue {
         }
     }
 
-    /// Runs the jobs until the node stops. Finishes the job at hand then, but drops a background job where it waits.
+    /// Runs jobs until the node stops. The current foreground job is then completed, but a background job is cancelled.
     pub(crate) async fn run(&self, shutdown: &Shutdown) {
         let _closing = Closing(self);
         let mut background: Option<Job> = None;
         while !shutdown.is_stopping() {
             let next = self.queue.lock().jobs.pop_front();
             if let Some(mut job) = next {
-                // The background job goes on meanwhile: it may hold what this job waits for, such as the checkpoints.
+                // Keep polling the background job: it may hold a lock that this job needs, such as the checkpoints'.
                 loop {
                     tokio::select! {
                         biased;
@@ -70,7 +70,7 @@ impl DiskQueue {
     }
 }
 
-/// Waits until the job is done; forever, if there is none.
+/// Waits for the job; pends forever if there is none.
 async fn finished(job: &mut Option<Job>) {
     match job {
         Some(job) => job.await,
@@ -78,7 +78,7 @@ async fn finished(job: &mut Option<Job>) {
     }
 }
 
-/// Drops the jobs that are left when the task ends, because jobs hold the parts of the node that hold the queue.
+/// Drops the remaining jobs when the task ends. They hold components that hold the queue, a reference cycle.
 struct Closing<'a>(&'a DiskQueue);
 
 impl Drop for Closing<'_> {
@@ -87,7 +87,7 @@ impl Drop for Closing<'_> {
         queue.is_closed = true;
         let jobs = std::mem::take(&mut queue.jobs);
         let background = std::mem::take(&mut queue.background);
-        // Jobs may hold what drops others.
+        // Release the lock first: dropping a job can run destructors that use the queue.
         drop(queue);
         drop((jobs, background));
     }

@@ -1,4 +1,4 @@
-//! Tools that every part of a node may use. Nothing here knows of Kafka.
+//! Async building blocks for all components of a node. Nothing here depends on Kafka.
 
 pub(crate) mod disk_queue;
 #[expect(clippy::module_inception, reason = "the room is named for its main type")]

@@ -1,4 +1,4 @@
-//! The clock, the disk, the network and the tasks of a node, and jobs that wait for a time or for the disk.
+//! A node's clock, disk, network and tasks, with its timers and disk queue.
 
 use std::{fmt::Display, sync::Arc, time::Duration};
 
@@ -11,7 +11,7 @@ use crate::runtime::{
     timers::Timers,
 };
 
-/// The world of one node, with its timers and its disk queue.
+/// One node's environment, with its timers and disk queue.
 pub struct Runtime {
     pub clock: Arc<dyn Clock>,
     pub disk: Arc<dyn Disk>,
@@ -46,12 +46,12 @@ impl Runtime {
         self.tasks.spawn("disk-queue", Box::pin(disk_queue));
     }
 
-    /// Returns the time for deadlines, which never jumps.
+    /// Returns the monotonic time, for deadlines.
     pub fn now(&self) -> Instant {
         self.clock.now()
     }
 
-    /// Returns the time for timestamps, which may jump.
+    /// Returns the wall-clock time, for timestamps. It can jump.
     pub fn wall_time(&self) -> WallTime {
         self.clock.wall_time()
     }
@@ -60,7 +60,7 @@ impl Runtime {
         self.clock.sleep_until(self.now() + pause)
     }
 
-    /// Does work that may take long, while other tasks go on.
+    /// Runs CPU-heavy work without blocking other tasks.
     pub async fn compute<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         let (sender, receiver) = oneshot::channel();
         self.tasks.compute(Box::new(move || drop(sender.send(work())))).await;
@@ -73,13 +73,12 @@ impl Runtime {
         self.timers.schedule(at, move || runtime.disk_queue.push(job));
     }
 
-    /// Stops the node because of an error that it cannot go on with. Kafka's broker stops too when its only log
-    /// directory fails.
+    /// Stops the node because of a storage error, as Kafka does when its only log directory fails.
     pub fn fail(&self, error: &dyn Display) {
         self.shutdown.fail(Failure::Storage(error.to_string()));
     }
 
-    /// Stops the node because it cannot become a part of its cluster.
+    /// Stops the node because it cannot join its cluster.
     pub fn fail_to_start(&self, reason: impl Into<String>) {
         self.shutdown.fail(Failure::Start(reason.into()));
     }

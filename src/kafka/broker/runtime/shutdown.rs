@@ -1,15 +1,15 @@
-//! Whether a node stops, and why.
+//! A node's shutdown signal, and the failure that triggered it.
 
 use std::sync::atomic::Ordering;
 
 use crate::prelude::*;
 
-/// Why a node stops by itself.
+/// Why a node stops on its own.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Failure {
     #[error("storage failed: {0}")]
     Storage(String),
-    /// The node cannot become a part of its cluster.
+    /// The node cannot join its cluster.
     #[error("{0}")]
     Start(String),
 }
@@ -17,7 +17,7 @@ pub enum Failure {
 /// Receives the first error that stops the node.
 type OnFailure = Box<dyn Fn(&Failure) + Send + Sync>;
 
-/// Tells all tasks that the node stops, and keeps the failure that stopped it.
+/// Signals shutdown to all tasks, and stores the failure that caused it.
 pub struct Shutdown {
     stopping: AtomicBool,
     failure: Lock<Option<Failure>>,
@@ -35,7 +35,7 @@ impl Shutdown {
         }
     }
 
-    /// Asks all tasks of the node to end.
+    /// Signals all tasks of the node to stop.
     pub(crate) fn begin(&self) {
         self.stopping.store(true, Ordering::Relaxed);
         self.changed.notify_waiters();

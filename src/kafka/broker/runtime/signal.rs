@@ -1,6 +1,6 @@
-//! A value that tasks may read, and wait for.
+//! A value that tasks can read and wait on.
 //!
-//! Tokio's `watch` does the same, but it wakes tasks in a random order that no seed controls.
+//! Like tokio's `watch`, which cannot be used because it wakes tasks in a random order that the seed does not control.
 
 use crate::prelude::*;
 
@@ -20,17 +20,17 @@ impl<T: Copy> Signal<T> {
         *self.value.lock()
     }
 
-    /// Sets the value and wakes all tasks that wait. Returns the value before.
+    /// Sets the value and wakes all waiting tasks. Returns the previous value.
     pub(crate) fn set(&self, value: T) -> T {
         let before = std::mem::replace(&mut *self.value.lock(), value);
         self.changed.notify_waiters();
         before
     }
 
-    /// Waits until the value is as wanted.
+    /// Waits until the value satisfies the predicate.
     pub(crate) async fn wait_for(&self, is_wanted: impl Fn(T) -> bool) {
         loop {
-            // Registers before the look, so that no change is missed.
+            // Register before checking, so that no change is missed.
             let changed = self.changed.notified();
             if is_wanted(self.get()) {
                 return;

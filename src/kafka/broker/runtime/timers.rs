@@ -1,7 +1,7 @@
-//! The timers of a node: jobs, and the one task that runs each at its time.
+//! A node's timers, all run by one task.
 //!
-//! The task sleeps until the earliest deadline. A job must not wait: work that waits for the disk goes to the
-//! [`DiskQueue`](crate::runtime::disk_queue::DiskQueue), so that no job delays another.
+//! The task sleeps until the earliest deadline. Jobs are synchronous, so that none delays another; work that waits for
+//! the disk goes to the [`DiskQueue`](crate::runtime::disk_queue::DiskQueue).
 
 use retrial_env::Clock;
 
@@ -13,7 +13,7 @@ type Job = Box<dyn FnOnce() + Send>;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct TimerKey(Instant, u64);
 
-/// The jobs that wait for a time.
+/// The scheduled jobs.
 #[derive(Default)]
 pub struct Timers {
     jobs: Lock<Jobs>,
@@ -24,12 +24,12 @@ pub struct Timers {
 struct Jobs {
     by_time: BTreeMap<TimerKey, Job>,
     next: u64,
-    /// The task has ended: no job runs any more.
+    /// The task has stopped, and new jobs are dropped.
     is_closed: bool,
 }
 
 impl Timers {
-    /// Runs the job at that time, unless the node stops before.
+    /// Runs the job at time `at`, unless the node stops first.
     pub(crate) fn schedule(&self, at: Instant, job: impl FnOnce() + Send + 'static) -> TimerKey {
         let mut jobs = self.jobs.lock();
         let key = TimerKey(at, jobs.next);
@@ -79,7 +79,7 @@ impl Timers {
     }
 }
 
-/// Drops the jobs that are left when the task ends, because jobs hold the parts of the node that hold the timers.
+/// Drops the remaining jobs when the task ends. They hold components that hold the timers, a reference cycle.
 struct Closing<'a>(&'a Timers);
 
 impl Drop for Closing<'_> {
@@ -87,7 +87,7 @@ impl Drop for Closing<'_> {
         let mut jobs = self.0.jobs.lock();
         jobs.is_closed = true;
         let left = std::mem::take(&mut jobs.by_time);
-        // They may hold what drops others.
+        // Release the lock first: dropping a job can run destructors that use the timers.
         drop(jobs);
         drop(left);
     }

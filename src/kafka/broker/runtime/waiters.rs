@@ -1,7 +1,7 @@
-//! Requests that wait for something to happen.
+//! Wait lists for delayed requests.
 //!
-//! A request hangs a [`Waiter`] on everything that it waits for. A change wakes all that hang there, and each looks
-//! again.
+//! A request adds its [`Waiter`] to the list of everything that it depends on. A change wakes the whole list, and each
+//! request re-evaluates its condition.
 
 use std::sync::atomic::Ordering;
 
@@ -27,7 +27,7 @@ impl Waiter {
         }
     }
 
-    /// Waits until somebody wakes the request. May be called again for the next time.
+    /// Waits until the request is woken. Can be called repeatedly.
     pub(crate) async fn wait(&self) {
         self.notify.notified().await;
         self.woken.store(false, Ordering::Relaxed);
@@ -44,26 +44,26 @@ pub struct Waiters {
 impl Waiters {
     pub(crate) fn add(&self, waiter: &Arc<Waiter>) {
         let mut waiting = self.waiting.lock();
-        // Requests that reached their deadline leave dead entries. Removing them before the list grows keeps it within
-        // twice the number of those that wait.
+        // Timed-out requests leave dead entries. Purging them before the vector grows bounds it at twice the number of
+        // live waiters.
         if waiting.len() == waiting.capacity() {
             waiting.retain(|waiter| waiter.strong_count() > 0);
         }
         waiting.push(Arc::downgrade(waiter));
     }
 
-    /// Returns how often the waiters were woken. A request that adds its waiter and sees the same number as before has
-    /// missed nothing.
+    /// Returns how often the list has been woken. If the count is unchanged after adding a waiter, no wake-up was
+    /// missed.
     pub(crate) fn wakes(&self) -> u64 {
         self.wakes.load(Ordering::Acquire)
     }
 
-    /// Wakes all. The change must be visible before.
+    /// Wakes all waiters. Publish the change before calling this.
     pub(crate) fn wake_all(&self) {
         self.take(|waiter| waiter.wake());
     }
 
-    /// Lets the caller wake them.
+    /// Drains the list, leaving it to the caller to wake each waiter.
     pub(crate) fn take(&self, each: impl FnMut(Arc<Waiter>)) {
         self.wakes.fetch_add(1, Ordering::Release);
         let mut waiting = self.waiting.lock();

@@ -1,8 +1,8 @@
-//! Letting other tasks run.
+//! Cooperative yielding.
 
 use std::{future::poll_fn, task::Poll};
 
-/// Lets the other tasks of the thread run before this one goes on.
+/// Yields once, so that the thread's other tasks can run.
 pub(crate) async fn yield_now() {
     let mut has_yielded = false;
     poll_fn(|context| {

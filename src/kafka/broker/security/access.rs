@@ -1,10 +1,10 @@
-//! Whether a client may do what its request asks for (`AuthHelper`).
+//! Authorization of requests (`AuthHelper`).
 
 use retrial_security::{Authorizer, CLUSTER_NAME, Operation, ResourceType};
 
 use crate::prelude::*;
 
-/// A resource that needs a right.
+/// A resource that ACLs protect.
 #[derive(Clone, Copy, Debug)]
 pub enum Resource<'a> {
     Cluster,
@@ -23,7 +23,7 @@ impl<'a> Resource<'a> {
         }
     }
 
-    /// Returns the error of a client that may not.
+    /// Returns the authorization error for this resource type.
     fn refusal(self) -> ResponseError {
         match self {
             Resource::Cluster => ResponseError::ClusterAuthorizationFailed,
@@ -34,9 +34,9 @@ impl<'a> Resource<'a> {
     }
 }
 
-/// The rights of the sender of one request.
+/// The authorization context of one request.
 pub enum Access<'a> {
-    /// Nodes, and all clients of a node without an authorizer.
+    /// Other nodes, and all clients if there is no authorizer.
     Full,
     Limited {
         authorizer: &'a Authorizer,
@@ -46,7 +46,7 @@ pub enum Access<'a> {
 }
 
 impl Access<'_> {
-    /// Returns the error if the client may not perform the operation on the resource.
+    /// Authorizes an operation on a resource. Fails with the resource type's authorization error.
     pub fn check(&self, operation: Operation, resource: Resource<'_>) -> Result<(), ResponseError> {
         match self {
             Access::Full => Ok(()),
@@ -75,7 +75,7 @@ impl Access<'_> {
         }
     }
 
-    /// Returns those of the operations that are allowed, both as Kafka's bit fields.
+    /// Returns the allowed subset of the operations in `all`. Both are `authorized_operations` bit fields.
     pub fn operations(&self, all: i32, resource: Resource<'_>) -> i32 {
         if let Access::Full = self {
             return all;

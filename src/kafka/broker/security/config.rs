@@ -1,4 +1,4 @@
-//! The security of the listener for clients. Simulated nodes have none.
+//! The security configuration of the client listener. Simulated nodes have none.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use retrial_security::{Authorizer, Mechanism, PlainUsers};
 
 use crate::prelude::*;
 
-/// `security.protocol`, by its codes in registrations.
+/// `security.protocol`. The discriminants are the codes used in broker registrations.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[allow(missing_docs)]
 pub enum SecurityProtocol {
@@ -26,7 +26,7 @@ impl SecurityProtocol {
         (SecurityProtocol::SaslSsl, "SASL_SSL"),
     ];
 
-    /// Reads a name such as `SASL_SSL`.
+    /// Parses a name such as `SASL_SSL`.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().find(|(_, known)| *known == name).map(|(protocol, _)| *protocol)
     }
@@ -36,42 +36,42 @@ impl SecurityProtocol {
         matches!(self, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
     }
 
-    /// True if clients prove by SASL who they are.
+    /// True if clients authenticate with SASL.
     pub fn has_sasl(self) -> bool {
         matches!(self, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
     }
 }
 
-/// Settings of SASL.
+/// The SASL settings of a listener.
 #[derive(Clone, Debug, Default)]
 pub struct Sasl {
     /// `sasl.enabled.mechanisms`
     pub mechanisms: Vec<Mechanism>,
-    /// The users of the mechanism PLAIN.
+    /// The users of the PLAIN mechanism.
     pub plain: PlainUsers,
     /// `sasl.server.max.receive.size`
     pub max_receive_bytes: usize,
-    /// `connections.max.reauth.ms`; `None` if clients prove themselves once.
+    /// `connections.max.reauth.ms`; `None` if clients never need to re-authenticate.
     pub max_session: Option<Duration>,
 }
 
-/// TLS with the certificates of one moment.
+/// A TLS configuration with a fixed set of certificates.
 pub struct Tls {
-    /// Secures a new connection.
+    /// Performs the TLS handshake on a new connection.
     pub handshake: Arc<dyn Handshake>,
     /// The distinguished name in the broker's certificate.
     pub subject: String,
-    /// The names of hosts in that certificate.
+    /// The host names in that certificate (subject alternative names).
     pub hosts: Vec<String>,
 }
 
-/// Makes TLS from a broker's settings. It reads the files that they name each time.
+/// Builds a TLS configuration from a broker's settings, rereading the files on every call.
 pub trait TlsMaker: Send + Sync {
-    /// Reads the key store that the `ssl.*` settings name. The error is a text for the operator.
+    /// Loads the key store that the `ssl.*` settings name. The error is a message for the operator.
     fn make(&self, settings: &Settings) -> Result<Tls, String>;
 }
 
-/// How clients of one listener prove who they are, and what they may do then.
+/// The encryption, authentication and authorization of one listener.
 #[derive(Clone, Default)]
 #[allow(missing_docs)]
 pub struct Security {
@@ -80,9 +80,9 @@ pub struct Security {
     pub protocol: SecurityProtocol,
     pub tls: Option<Arc<dyn TlsMaker>>,
     pub sasl: Option<Sasl>,
-    /// `None` if every client may do everything.
+    /// `None` disables authorization.
     pub authorizer: Option<Authorizer>,
-    /// Credentials with which a new cluster begins (`kafka-storage format --add-scram`).
+    /// The SCRAM credentials of a new cluster (`kafka-storage format --add-scram`).
     pub first_users: Vec<MetadataRecord>,
 }
 

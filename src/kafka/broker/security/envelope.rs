@@ -1,7 +1,7 @@
-//! A client's principal and address, on their way to the active controller with its request (KIP-590,
+//! Encodes a client's principal and address in an Envelope, for the active controller (KIP-590,
 //! `DefaultKafkaPrincipalBuilder`).
 
-// It has no sockets, unlike the module of `std` with the same name.
+// Unlike `std::net`, this module has no sockets.
 use core::net::IpAddr;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -12,10 +12,10 @@ use kafka_protocol::{
 use retrial_security::{Principal, Requester};
 
 const VERSION: i16 = 0;
-/// The only type of principals.
+/// The only principal type.
 const USER: &str = "User";
 
-/// Adds the client to an envelope.
+/// Adds the client's principal and address to an envelope.
 pub(crate) fn put(envelope: EnvelopeRequest, who: &Requester) -> EnvelopeRequest {
     let principal = DefaultPrincipalData::default()
         .with_type(StrBytes::from_static_str(USER))
@@ -31,7 +31,7 @@ pub(crate) fn put(envelope: EnvelopeRequest, who: &Requester) -> EnvelopeRequest
     envelope.with_request_principal(Some(data.freeze())).with_client_host_address(address.into())
 }
 
-/// Returns the client that an envelope names; `None` if it names none, or if that is unreadable.
+/// Returns the client's principal and address; `None` if they are absent or malformed.
 pub(crate) fn take(envelope: &EnvelopeRequest) -> Option<Requester> {
     let mut data: Bytes = envelope.request_principal.clone()?;
     if data.try_get_i16().ok()? != VERSION {

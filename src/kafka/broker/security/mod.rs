@@ -1,4 +1,4 @@
-//! Proofs of who clients are, and their rights, around the decisions of `retrial-security`.
+//! Listener security and request authorization, built on `retrial-security`.
 
 pub(crate) mod access;
 pub(crate) mod config;

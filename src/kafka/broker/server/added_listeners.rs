@@ -1,6 +1,7 @@
-//! Listeners that an operator adds to a broker while it runs (`DynamicListenerConfig`).
+//! Listeners that are added to a running broker (`DynamicListenerConfig`).
 //!
-//! Departure: clients can use them. In Kafka 4.4 a broker does not register again, so that a client finds no broker there.
+//! Departure from Kafka: clients can use them. A Kafka 4.4 broker does not register again, so Metadata lists no broker
+//! on such a listener.
 
 use std::{convert::Infallible, future::pending, pin::pin, sync::Arc};
 
@@ -14,7 +15,7 @@ use crate::{
     server::{connection::Server, open_listener::OpenListener},
 };
 
-/// The host that stands for all addresses of the machine.
+/// The wildcard address.
 const ANY: &str = "0.0.0.0";
 
 /// An open listener, with the server of its connections.
@@ -35,7 +36,7 @@ impl Added {
     }
 }
 
-/// All listeners of a broker beside that of its start.
+/// All listeners of a broker other than the one that it started with.
 pub(crate) struct AddedListeners {
     services: Arc<Services>,
     open: Vec<Added>,
@@ -46,7 +47,7 @@ impl AddedListeners {
         AddedListeners { services, open: Vec::new() }
     }
 
-    /// Serves their connections, and opens and closes them as the settings change.
+    /// Accepts their connections, and opens and closes listeners as the configuration changes.
     pub(crate) async fn serve(&mut self, sender: Sender) -> Infallible {
         let context = self.services.context.clone();
         loop {
@@ -76,8 +77,8 @@ impl AddedListeners {
         }
     }
 
-    /// Closes those that the settings no longer name, and opens new ones. One that keeps its name keeps its address, as in
-    /// Kafka.
+    /// Closes the listeners that were removed from the configuration, and opens new ones. As in Kafka, a listener that
+    /// keeps its name keeps its address.
     async fn update(&mut self) {
         let config = self.services.current_config.get();
         let mut wanted = match config.settings.is_set("listeners") {

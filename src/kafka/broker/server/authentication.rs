@@ -1,10 +1,11 @@
-//! The messages of a client with SASL before its first request (`SaslServerAuthenticator`).
+//! SASL authentication of a connection, before its first regular request (`SaslServerAuthenticator`).
 //!
-//! ApiVersions, then SaslHandshake with a mechanism, then the mechanism's messages in SaslAuthenticate. After version 0
-//! of SaslHandshake these messages come without a header. Any other request closes the connection.
+//! The client sends ApiVersions, then SaslHandshake with a mechanism, then the mechanism's tokens in SaslAuthenticate
+//! requests. After SaslHandshake version 0 the tokens are sent raw, without a header. Any other request closes the
+//! connection.
 //!
-//! With `connections.max.reauth.ms` a client proves itself again before its session ends, on the same connection and as
-//! the same user (KIP-368).
+//! With `connections.max.reauth.ms` a client must re-authenticate before its session expires, on the same connection
+//! and as the same user (KIP-368).
 
 use retrial_security::{Exchange, Mechanism, SaslError};
 
@@ -20,11 +21,11 @@ use crate::{
     security::{access::Access, config::Sasl},
 };
 
-/// The state of a connection after one of its messages.
+/// The state of the authentication after a message.
 pub(crate) enum AuthenticationState {
     Open,
     Proven(Proof),
-    /// The client gets the answer, and then the connection ends.
+    /// The response is sent, and then the connection is closed.
     Failed(String),
 }
 
@@ -32,12 +33,12 @@ pub(crate) struct Authentication<'a> {
     services: &'a Services,
     client: &'a Client,
     sasl: &'a Sasl,
-    /// The client's last proof on this connection.
+    /// The previous identity on this connection, during re-authentication.
     before: Option<&'a Proof>,
     exchange: Option<Started>,
 }
 
-/// The result of an authentication.
+/// An authenticated identity.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Proof {
     pub principal: Principal,
@@ -47,7 +48,7 @@ pub(crate) struct Proof {
 struct Started {
     mechanism: Mechanism,
     exchange: Exchange,
-    /// True if messages come in SaslAuthenticate.
+    /// True if tokens are wrapped in SaslAuthenticate requests.
     has_headers: bool,
 }
 
@@ -61,7 +62,7 @@ impl<'a> Authentication<'a> {
         Authentication { services, client, sasl, before, exchange: None }
     }
 
-    /// Answers the client's next message.
+    /// Handles the client's next message.
     pub(crate) fn answer(
         &mut self,
         frame: Bytes,
@@ -152,7 +153,7 @@ impl<'a> Authentication<'a> {
         }
     }
 
-    /// Takes a message without a header, whose answer has none either.
+    /// Handles a raw token. The response has no header either.
     fn take_token(
         &mut self,
         started: Started,
@@ -165,7 +166,7 @@ impl<'a> Authentication<'a> {
         Ok((frame.into(), progress))
     }
 
-    /// Returns the mechanism's answer, or the reason of a failure as the client may know it.
+    /// Returns the mechanism's next token, or a failure message that is safe to send to the client.
     fn advance(
         &mut self,
         mut started: Started,
@@ -200,7 +201,7 @@ impl<'a> Authentication<'a> {
     }
 }
 
-/// Refuses another user or another mechanism (`ReauthInfo`).
+/// Rejects a change of user or mechanism during re-authentication (`ReauthInfo`).
 fn check_same(before: &Proof, after: &Proof) -> Result<(), String> {
     if before.mechanism != after.mechanism {
         return Err(format!(

@@ -1,8 +1,8 @@
-//! One client's connection: frames in, answers out, in order, one request at a time.
+//! One connection: reads requests and writes responses, one at a time and in order.
 //!
-//! Where the listener asks for it, the client proves first who it is (`security`). The next frame is not looked at before
-//! the last one is answered, as Kafka's `SocketServer` mutes a channel meanwhile. A request goes on when its client has
-//! gone.
+//! If the listener requires it, the client first authenticates (`authentication`). The next request is not read until
+//! the previous response has been sent, just as Kafka's `SocketServer` mutes the channel. A request runs to completion
+//! even if its client disconnects.
 
 use std::{convert::Infallible, future::poll_fn, pin::pin};
 
@@ -29,10 +29,10 @@ use crate::{
     },
 };
 
-/// How long a client may take until its first request. Kafka's clients give up after the same time
+/// The time limit for the TLS handshake and authentication. Kafka's clients time out after the same time
 /// (`socket.connection.setup.timeout.max.ms`).
 const ADMISSION_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a connection outlives a wrong password, so that guessing takes time
+/// The delay before closing a connection that failed to authenticate, to slow down password guessing
 /// (`connection.failed.authentication.delay.ms`).
 const FAILURE_DELAY: Duration = Duration::from_millis(100);
 
@@ -57,26 +57,26 @@ enum End {
     SessionOver,
     #[error("authentication failed: {0}")]
     NotAuthenticated(String),
-    /// A part of the answer was sent already, so there is no place for an error.
+    /// Part of the response has already been sent, so the error cannot be reported to the client.
     #[error("records promised cannot be read: {0}")]
     Records(io::Error),
 }
 
-/// A client that may send requests.
+/// A connection that has completed its handshake and authentication.
 struct Admitted {
     stream: Stream,
     requester: Requester,
-    /// `None` if it need not prove again who it is.
+    /// `None` if the client never needs to re-authenticate.
     session: Option<Session>,
 }
 
-/// The time for which a client has proven who it is (KIP-368). After it the client may only prove that again.
+/// A SASL session (KIP-368). After it expires the only request allowed is re-authentication.
 struct Session {
     proof: Proof,
     until: Instant,
 }
 
-/// A connection while its client proves who it is.
+/// The connection state that authentication borrows.
 struct Talk<'a, 'c> {
     client: &'a Client,
     stream: &'a mut Stream,
@@ -85,7 +85,7 @@ struct Talk<'a, 'c> {
     idle: &'a mut IdleTimeout<'c>,
 }
 
-/// The parts that the connections of one listener use.
+/// The state that the connections of one listener share.
 pub(crate) struct Server {
     services: Arc<Services>,
     pub quotas: Arc<ConnectionQuotas>,
@@ -104,7 +104,7 @@ impl Server {
         Server { quotas, memory, services, is_closed: Signal::new(false) }
     }
 
-    /// Closes all connections, each once its request is answered.
+    /// Closes all connections, each after its current request.
     pub(crate) fn close(&self) {
         self.is_closed.set(true);
     }
@@ -185,7 +185,7 @@ impl Server {
                 biased;
                 answer = &mut handling => answer?,
                 () = idle.run_out() => {
-                    // The client may be long gone, and must not hold the connection forever.
+                    // The client may be long gone: release the connection, but let the request finish.
                     drop((stream, place));
                     handling.await?;
                     return Err(End::Idle);
@@ -207,7 +207,7 @@ impl Server {
         }
     }
 
-    /// Secures the connection, and finds out who the client is.
+    /// Performs the TLS handshake and authenticates the client.
     async fn admit(
         &self,
         security: &Security,
@@ -241,7 +241,7 @@ impl Server {
         Ok(Admitted { stream, requester, session })
     }
 
-    /// Lets the client prove again who it is, beginning with its SaslHandshake. Returns when its new session ends.
+    /// Re-authenticates the client, starting with its SaslHandshake. Returns the expiry time of the new session.
     async fn prove_again(
         &self,
         session: &Session,
@@ -254,8 +254,8 @@ impl Server {
         Ok(self.services.context.now() + sasl.max_session.unwrap_or_default())
     }
 
-    /// Answers the messages of SASL until the client has proven who it is. `before` is its last proof on this connection,
-    /// and `first` its first message if it is there already.
+    /// Runs the SASL exchange to completion. `before` is the connection's previous identity, and `first` is the first
+    /// message if it has already been read.
     async fn authenticate(
         &self,
         sasl: &Sasl,
@@ -290,7 +290,7 @@ impl Server {
         }
     }
 
-    /// Returns the next frame, which counts as `memory` until that is freed.
+    /// Reads the next frame, charging it to `memory` until that is freed.
     async fn next_request(
         &self,
         stream: &mut Stream,
@@ -320,12 +320,12 @@ impl Server {
     }
 }
 
-/// True for the request with which a client begins to prove who it is.
+/// True if the frame is a SaslHandshake request.
 fn is_handshake(frame: &[u8]) -> bool {
     frame.starts_with(&(ApiKey::SaslHandshake as i16).to_be_bytes())
 }
 
-/// Writes the answer as fast as the client reads it.
+/// Writes the response as fast as the client reads it.
 async fn send(
     stream: &mut Stream,
     mut answer: Response,
@@ -353,13 +353,13 @@ async fn send(
     idle.wait_for(stream.flush()).await
 }
 
-/// `connections.max.idle.ms`: closes a connection on which no byte comes or goes. Kafka's `Selector` counts bytes too,
-/// not whole requests, so that a slow client is not an idle one.
+/// `connections.max.idle.ms`: closes a connection without traffic. Like Kafka's `Selector` it counts any byte as
+/// activity, so that a slow client is not mistaken for an idle one.
 struct IdleTimeout<'a> {
     context: &'a Context,
     timeout: Duration,
     last_used: Instant,
-    /// It is set again when it rings, and not at every request.
+    /// Re-armed only when it fires, not on every request.
     alarm: BoxFuture<'static, ()>,
 }
 
@@ -374,7 +374,7 @@ impl<'a> IdleTimeout<'a> {
         self.last_used = self.context.now();
     }
 
-    /// Waits for bytes to come or go.
+    /// Awaits an I/O step and then resets the timeout. Fails if it expires or the node stops first.
     async fn wait_for<T, E>(&mut self, step: impl Future<Output = Result<T, E>>) -> Result<T, End>
     where
         End: From<E>,
@@ -389,7 +389,7 @@ impl<'a> IdleTimeout<'a> {
         Ok(done)
     }
 
-    /// Waits, once, until no byte has come or gone for too long. May be dropped before that.
+    /// Completes once the connection has been idle for too long. Cancel-safe, but must not be called again after that.
     async fn run_out(&mut self) {
         loop {
             (&mut self.alarm).await;

@@ -1,4 +1,4 @@
-//! Finds the handler of a request, and the node that may answer it.
+//! Routes a request to its handler, or forwards it to the active controller.
 
 use retrial_protocol::message::pass_on_response;
 
@@ -13,10 +13,10 @@ use crate::{
     peer::PeerError,
 };
 
-/// Every frame begins with its length.
+/// Size of a frame's length prefix.
 const LENGTH_BYTES: usize = 4;
 
-/// Handles a request. May wait long, for records, for a group or for the disk.
+/// Handles a request. This can take long: it may wait for records, a rebalance or the disk.
 pub(crate) async fn handle(services: &Services, client: &Client, frame: Bytes) -> Answer {
     let (api, call) = read(services, client, frame)?;
     let answer = answer(services, api, &call).await?;
@@ -32,15 +32,15 @@ async fn answer(services: &Services, api: &Api, call: &Call<'_>) -> Answer {
                 Err(Close::NotController) => forward(services, call).await,
                 answer => answer,
             };
-            // Departure: this broker applies the change before its client gets the answer. In Kafka a client that goes on
-            // at once may find nothing changed, which few clients expect of a single broker.
+            // Departure from Kafka: this broker applies the change before it responds. In Kafka the client's next
+            // request may still see the old metadata, which few clients expect of a single broker.
             tokio::select! {
                 biased;
                 () = services.metadata.wait_until_applied() => answer,
                 () = services.context.shutdown.wait() => answer,
             }
         }
-        // Replicas of the metadata log fetch before the broker is open to clients. The handler tells them apart.
+        // Replicas of the metadata log fetch before the broker is open, so the handler does its own waiting.
         Listener::Clients if api.key == ApiKey::Fetch => api.handle(services, call).await,
         Listener::Clients => {
             services.wait_until_open().await?;
@@ -49,7 +49,7 @@ async fn answer(services: &Services, api: &Api, call: &Call<'_>) -> Answer {
     }
 }
 
-/// Answers a request that another broker has forwarded to the active controller.
+/// Handles a request that another broker has forwarded to the active controller.
 pub(crate) fn answer_forwarded<'a>(
     services: &'a Services,
     client: &'a Client,
@@ -78,7 +78,7 @@ fn read<'a>(
         is_allowed && api.is_served_by(&services.config)
     });
     let api = api.ok_or(Close::NotServed { key, version })?;
-    // ApiVersions answers a version it does not know, so that the client can ask again.
+    // ApiVersions responds even to an unknown version, so that the client can retry with a lower one.
     if !api.serves(version) && api.key != ApiKey::ApiVersions {
         return Err(Close::NotServed { key, version });
     }
@@ -105,7 +105,7 @@ async fn forward(services: &Services, call: &Call<'_>) -> Answer {
     Ok(Some(answer.into()))
 }
 
-/// Answers requests of this node to itself.
+/// Dispatches this node's requests to itself.
 pub(crate) struct Here {
     pub services: Arc<Services>,
     /// This node.

@@ -1,4 +1,4 @@
-//! Connections: frames in, answers out.
+//! The network layer: listeners, connections, authentication and request dispatch.
 
 pub(crate) mod added_listeners;
 pub(crate) mod authentication;

@@ -1,16 +1,15 @@
-//! An open listener, whose clients wait while the broker has all the connections that it may have.
+//! A listener that stops accepting while the broker is at its connection limit.
 
 use retrial_env::Listener;
 
 use crate::{context::Context, prelude::*, server::connection::Server};
 
-/// The pause after a connection could not be accepted. If there are no file descriptors left, the next try fails as
-/// well until one is closed.
+/// The backoff after a failed `accept`. Without free file descriptors every attempt fails until one is closed.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 pub(crate) struct OpenListener {
     listener: Box<dyn Listener>,
-    /// The connection that was accepted last, while there is no room for it.
+    /// An accepted connection that is waiting for a free slot.
     waiting: Option<(Stream, Address)>,
 }
 
@@ -19,8 +18,8 @@ impl OpenListener {
         OpenListener { listener, waiting: None }
     }
 
-    /// Returns the next connection, once there is room for it, or `None` after one was lost. If the caller stops waiting,
-    /// the next call goes on with the same connection.
+    /// Returns the next connection once there is a slot for it, or `None` if `accept` failed. Cancel-safe: the next
+    /// call resumes with the same connection.
     pub(crate) async fn accept(
         &mut self,
         context: &Context,

@@ -1,10 +1,10 @@
-//! Limits of connections (`ConnectionQuotas`).
+//! Connection limits (`ConnectionQuotas`).
 //!
-//! At `max.connections` the broker accepts no client before a connection ends, and new clients wait in the listener's
-//! backlog. An address that has `max.connections.per.ip` connections is refused at once.
+//! At `max.connections` the broker stops accepting until a connection closes, and new clients wait in the listen
+//! backlog. A connection from an address that has reached `max.connections.per.ip` is closed at once.
 //!
-//! Each listener has quotas of its own, and that of nodes has none. Kafka lets other brokers in beyond `max.connections`, and closes its idlest client
-//! for them, if they have a listener of their own.
+//! Each listener has its own limits, and the inter-node listener has none. Kafka instead admits connections on a
+//! separate inter-broker listener beyond `max.connections` by closing its least recently used client connection.
 
 use crate::prelude::*;
 use crate::{
@@ -14,7 +14,7 @@ use crate::{
 };
 
 pub(crate) struct ConnectionQuotas {
-    /// `None` for the listener of nodes, which has no limits: clients' limits must not keep a cluster apart.
+    /// `None` for the inter-node listener: client limits must not prevent the cluster from forming.
     config: Option<Arc<CurrentConfig>>,
     open: Lock<Open>,
     ended: Notify,
@@ -24,11 +24,11 @@ pub(crate) struct ConnectionQuotas {
 struct Open {
     total: usize,
     by_host: SortedMap<String, usize>,
-    /// How often there is a new one.
+    /// The connection creation rate.
     created: Rate,
 }
 
-/// A connection's place in the quotas. Dropping it frees the place.
+/// A connection's slot in the limits, released on drop.
 pub(crate) struct Place {
     quotas: Arc<ConnectionQuotas>,
     host: String,
@@ -43,8 +43,7 @@ impl ConnectionQuotas {
         self.config.is_some()
     }
 
-    /// Waits until there are fewer connections than `max.connections`, and no more new ones than
-    /// `max.connection.creation.rate`.
+    /// Waits until `max.connections` and `max.connection.creation.rate` allow another connection.
     pub(crate) async fn room(&self, context: &Context) {
         let Some(current) = &self.config else { return };
         loop {
@@ -72,11 +71,11 @@ impl ConnectionQuotas {
         }
     }
 
-    /// Takes a place; `None` if the address has all it may have.
+    /// Takes a slot; `None` if the address is at its limit.
     pub(crate) fn enter(self: &Arc<Self>, peer: &Address) -> Option<Place> {
         let most = self.config.as_ref().map_or(usize::MAX, |config| {
             let config = config.get();
-            // Host names are not looked up.
+            // Host names in the overrides are not resolved.
             let own = config.max_connections_per_ip_overrides.get(&peer.host).copied();
             own.unwrap_or(config.max_connections_per_ip)
         });

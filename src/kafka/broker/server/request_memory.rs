@@ -1,14 +1,14 @@
-//! The memory that requests may take (`queued.max.request.bytes`).
+//! Bounds the memory of received requests (`queued.max.request.bytes`).
 //!
-//! A request counts with the bytes that have arrived, until its answer is known. If the next bytes of one find no room,
-//! the connection whose unfinished request has had no bytes for the longest time is closed.
+//! A request is charged for the bytes received so far, until its response is ready. When the limit is exceeded, the
+//! incomplete request that has been stalled the longest is evicted and its connection closed.
 //!
-//! Departure: Kafka reserves the announced size of a request, and lets all others wait until there is room. So one client
-//! that begins large requests and does not go on would stop all clients.
+//! Departure from Kafka, which reserves a request's declared size up front and blocks all others until there is space.
+//! There, one client that starts large requests and stalls would block all clients.
 
 use crate::prelude::*;
 
-/// Bytes of each request that are not counted. Small requests are so served whatever large ones do.
+/// The first bytes of each request are not charged, so small requests are served whatever large ones do.
 const FREE_BYTES: usize = 64 * 1024;
 
 pub(crate) struct RequestMemory {
@@ -19,9 +19,9 @@ pub(crate) struct RequestMemory {
 #[derive(Default)]
 struct Usage {
     used: usize,
-    /// Counts the times at which bytes arrived.
+    /// A logical clock, incremented whenever bytes arrive.
     clock: u64,
-    /// The unfinished requests, by the time of their last bytes.
+    /// The incomplete requests, keyed by when their last bytes arrived.
     unfinished: SortedMap<u64, Unfinished>,
 }
 
@@ -30,22 +30,22 @@ struct Unfinished {
     gives_way: Arc<Notify>,
 }
 
-/// The memory of a connection's request. Dropping it frees the memory.
+/// The memory reserved for a connection's current request, released on drop.
 pub(crate) struct Share {
     memory: Arc<RequestMemory>,
     counted: Counted,
     gives_way: Arc<Notify>,
 }
 
-/// The part of a request that counts.
+/// The charged part of a request.
 #[derive(Default)]
 struct Counted {
     bytes: usize,
-    /// The time of the last bytes, while the request is unfinished and some of it counts.
+    /// The key in `unfinished`, while the request is incomplete and partly charged.
     place: Option<u64>,
 }
 
-/// There is no room for a request.
+/// The request was evicted, or exceeds the limit by itself.
 #[derive(Debug, thiserror::Error)]
 #[error("queued.max.request.bytes is reached, and this request made no progress for longest")]
 pub(crate) struct NoRoom;
@@ -65,7 +65,7 @@ impl Counted {
         if let Some(place) = self.place.take()
             && state.unfinished.remove(&place).is_none()
         {
-            // It gave way, and its bytes no longer count.
+            // It was evicted, which has already released its bytes.
             self.bytes = 0;
             return Err(NoRoom);
         }
@@ -74,7 +74,7 @@ impl Counted {
 }
 
 impl Share {
-    /// Counts the bytes that have arrived so far.
+    /// Charges the bytes received so far, evicting stalled requests if necessary.
     pub(crate) fn grow(&mut self, arrived: usize) -> Result<(), NoRoom> {
         let bytes = arrived.saturating_sub(FREE_BYTES);
         if bytes == 0 {
@@ -97,7 +97,7 @@ impl Share {
         Ok(())
     }
 
-    /// Notes that the whole request has arrived. From now on it does not give way.
+    /// Marks the request as complete, after which it cannot be evicted.
     pub(crate) fn finish(&mut self) -> Result<(), NoRoom> {
         match self.counted.place {
             Some(_) => self.counted.finish_in(&mut self.memory.state.lock()),
@@ -105,21 +105,21 @@ impl Share {
         }
     }
 
-    /// Frees the memory of the request, which was answered.
+    /// Releases the memory once the request has been handled.
     pub(crate) fn free(&mut self) {
         if self.counted.bytes > 0 {
             let mut state = self.memory.state.lock();
-            // An error says that the bytes are free already.
+            // An error means that an eviction has already released the bytes.
             let _ = self.counted.finish_in(&mut state);
             state.used -= std::mem::take(&mut self.counted.bytes);
         }
     }
 
-    /// Waits until the request must give way to others.
+    /// Waits until the request is evicted.
     pub(crate) async fn wait_to_give_way(&self) {
         match self.counted.place {
             Some(_) => self.gives_way.notified().await,
-            // Nothing of it counts, so there is nothing to give.
+            // Nothing is charged, so it cannot be evicted.
             None => std::future::pending().await,
         }
     }

@@ -19,11 +19,11 @@ use crate::{
 
 pub(crate) type ShareStates = Coordinators<ShareKind>;
 
-/// Makes the coordinators of `__share_group_state`, and prunes its partitions.
+/// Creates the coordinators of `__share_group_state`, and prunes its partitions.
 pub struct ShareKind {
     config: ShareConfig,
     logs: Logs,
-    /// Where the latest snapshots of all states begin, by partition.
+    /// For each partition being pruned, the offset at which the fresh snapshots of all states start.
     snapshots: Lock<SortedMap<i32, Offset>>,
 }
 
@@ -65,7 +65,7 @@ impl Kind for ShareKind {
         }
         let Some(offset) = self.snapshots.lock().remove(&index) else { return };
         self.logs.context.disk_queue.push(async move {
-            // A power loss must not take the snapshots and leave the new start.
+            // Sync first: a power loss must not keep the new log start but lose the snapshots.
             let is_durable = partition.flush().await.is_ok();
             let mut state = partition.lock();
             if is_durable
@@ -93,7 +93,7 @@ impl Kind for ShareKind {
     }
 }
 
-/// Returns the key by which FindCoordinator knows a share partition (`SharePartitionKey.asCoordinatorKey`).
+/// Returns a share partition's key for FindCoordinator (`SharePartitionKey.asCoordinatorKey`).
 pub(crate) fn coordinator_key(key: &ShareKey) -> String {
     format!("{}:{}:{}", key.group, id_to_text(key.topic), key.partition)
 }
@@ -107,7 +107,7 @@ pub(crate) fn is_coordinator_key(text: &str) -> bool {
 }
 
 impl ShareStates {
-    /// Gives each operation to its coordinator on this broker, and returns the results in the same order.
+    /// Passes each operation to its coordinator on this broker, and returns the results in the same order.
     pub(crate) async fn perform(
         &self,
         operations: &[(ShareKey, StateOperation)],

@@ -1,4 +1,4 @@
-//! Work for share groups that no request waits for. One task does all of it, side by side.
+//! Background work for share groups, which one task runs concurrently.
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::sync::mpsc;
@@ -31,7 +31,7 @@ impl Errands {
     }
 
     pub(crate) fn push(&self, errand: impl Future<Output = ()> + Send + 'static) {
-        // The task ends with the broker.
+        // The task stops with the broker.
         let _ = self.0.send(Box::pin(errand));
     }
 }

@@ -1,4 +1,4 @@
-//! The steps that a group's coordinator takes together with share coordinators: states begin, and are deleted.
+//! Operations that span the group coordinator and the share coordinators: initialising and deleting share state.
 
 use retrial_coordinator::{
     Caller, Request,
@@ -20,7 +20,7 @@ use crate::{
 /// The result for each partition.
 pub(crate) type Results = BTreeMap<(Uuid, i32), StateResult>;
 
-/// One share group of this broker's coordinators.
+/// A share group that this broker coordinates.
 pub(crate) struct ShareGroup {
     pub id: GroupId,
     pub groups: Arc<Groups>,
@@ -60,8 +60,8 @@ impl ShareGroup {
         operations.iter().map(|(key, _)| (key.topic, key.partition)).zip(results).collect()
     }
 
-    /// Initializes the states that the group's coordinator asks for. Partitions without an entry in `starts` have no
-    /// start yet, unless they were added to a topic that the group reads.
+    /// Initialises the share partitions that the group coordinator requests. One without an entry in `starts` gets no
+    /// start offset yet, unless it was added to a topic that the group already consumes, in which case it starts at 0.
     pub(crate) async fn initialize(
         &self,
         asked: &ShareAnswer,
@@ -82,7 +82,7 @@ impl ShareGroup {
         Ok(results)
     }
 
-    /// Deletes the states of these topics, or of all. Returns the result for each topic that had one.
+    /// Deletes the share state of these topics, or of all if `None`. Returns a result for each topic that had state.
     pub(crate) async fn delete_states(
         &self,
         topics: Option<SortedSet<Uuid>>,
@@ -101,7 +101,7 @@ impl ShareGroup {
         Ok(by_topic)
     }
 
-    /// Deletes the group, after all its states.
+    /// Deletes all of the group's share state, and then the group.
     pub(crate) async fn delete(&self) -> Result<(), Refusal> {
         self.delete_states(None).await?.into_values().collect::<Result<(), _>>()?;
         self.ask(Caller::default(), ShareRequest::Delete).await.map(drop)

@@ -1,4 +1,4 @@
-//! A share partition that this broker leads: it is loaded, gets inputs and the time, and its changes are stored.
+//! Drives a share partition that this broker leads: loads it, feeds it inputs and deadlines, and persists its changes.
 
 use retrial_config::ShareGroupConfig;
 use retrial_coordinator::share::{
@@ -26,26 +26,26 @@ pub(crate) struct Led {
 }
 
 struct LedState {
-    /// `None` while it is loaded. After an error the next request loads it again.
+    /// `None` while loading. After an error the next request reloads it.
     share: Option<Result<SharePartition, ResponseError>>,
     timer: Option<(Instant, TimerKey)>,
 }
 
-/// A change that must be stored.
+/// A state change that must be persisted.
 pub(crate) struct Change {
     led: Arc<Led>,
     token: WriteToken,
     state: ShareState,
 }
 
-/// Returns the settings of a group as they are now.
+/// Returns a group's effective configuration.
 pub(crate) fn config_of(context: &Context, group: &GroupId) -> ShareGroupConfig {
     let image = context.metadata.applied_image();
     context.config.broker.share.group.with(image.config(&ConfigResource::Group(group.to_string())))
 }
 
 impl Led {
-    /// Begins to load a share partition.
+    /// Starts loading a share partition in the background.
     pub(crate) fn load(
         key: ShareKey,
         partition: Arc<Partition>,
@@ -89,12 +89,12 @@ impl Led {
         !self.partition.is_retired() && self.partition.lock().leads() == Some(self.epoch)
     }
 
-    /// True if it must be loaded again.
+    /// True if it must be reloaded, because leadership changed or it failed.
     pub(crate) fn is_over(&self) -> bool {
         !self.is_leader() || matches!(self.state.lock().share, Some(Err(_)))
     }
 
-    /// Gives the share partition an input. Returns its result and its change; `None` while it is being loaded.
+    /// Passes an input to the share partition. Returns the result and any change to persist; `None` while loading.
     pub(crate) fn drive<T>(
         self: &Arc<Self>,
         input: impl FnOnce(&mut SharePartition, Instant) -> T,
@@ -111,7 +111,7 @@ impl Led {
         let change = share.take_write();
         let change = change.map(|(token, state)| Change { led: Arc::clone(self), token, state });
         let events = share.take_events();
-        // Records may have come back, or there is room for new ones.
+        // Records may have become available again, or the in-flight limit may allow new ones.
         if events.iter().any(|event| matches!(event, GroupChange::Settled { .. })) {
             self.partition.waiters.wake_all();
         }
@@ -122,7 +122,7 @@ impl Led {
         Ok(Some((result, change)))
     }
 
-    /// Does the same for an input that does not wait until its change is stored.
+    /// Like `drive`, but persists the change in the background.
     pub(crate) fn tell<T>(
         self: &Arc<Self>,
         input: impl FnOnce(&mut SharePartition, Instant) -> T,
@@ -146,7 +146,7 @@ impl Led {
         let key = timers.schedule(next, move || {
             if let Some(led) = led.upgrade() {
                 led.state.lock().timer = None;
-                // A share partition that is over has no locks.
+                // A stale share partition has no locks to expire.
                 let _ = led.tell(SharePartition::handle_deadline);
             }
         });
@@ -154,7 +154,7 @@ impl Led {
     }
 }
 
-/// Stores changes of one group, and returns their results in the same order.
+/// Persists changes of one group, and returns their results in the same order.
 pub(crate) async fn store(changes: Vec<Change>) -> Vec<Result<(), ResponseError>> {
     let Some(first) = changes.first() else { return Vec::new() };
     let writes =
@@ -163,7 +163,7 @@ pub(crate) async fn store(changes: Vec<Change>) -> Vec<Result<(), ResponseError>
     let results = first.led.persister.perform::<WriteShareGroupStateRequest>(&writes).await;
     let results = changes.iter().zip(results).map(|(Change { led, token, .. }, result)| {
         let result = result.map(drop).map_err(|refusal| for_members(refusal.error));
-        // If the broker has lost the partition meanwhile, the next leader reads the outcome.
+        // If leadership has been lost in the meantime, the next leader reads the outcome from the coordinator.
         let _ = led.tell(|share, _| share.handle_written(*token, result.is_ok()));
         if let Some(error) = result.err().filter(|it| *it != ResponseError::CoordinatorNotAvailable)
         {
@@ -174,7 +174,7 @@ pub(crate) async fn store(changes: Vec<Change>) -> Vec<Result<(), ResponseError>
     results.collect()
 }
 
-/// Returns a share coordinator's error as members get it (`SharePartition.fetchPersisterError`).
+/// Maps a share coordinator's error to the one that members get (`SharePartition.fetchPersisterError`).
 fn for_members(error: ResponseError) -> ResponseError {
     match error {
         ResponseError::NotCoordinator | ResponseError::CoordinatorNotAvailable => {

@@ -1,6 +1,6 @@
-//! The five requests to share coordinators as operations, and their responses as results.
+//! Converts between the five share coordinator APIs and state operations.
 //!
-//! All have one shape: a group, its topics and their partitions. Only the fields of a partition differ.
+//! All of them nest a group, its topics and their partitions. Only the per-partition fields differ.
 
 use retrial_coordinator::{
     group::consumer::Refusal,
@@ -14,15 +14,15 @@ pub(crate) type Operation = (ShareKey, StateOperation);
 
 /// A request to a share coordinator.
 pub(crate) trait StateRequest: Request<Response: Send> + Send + Sync {
-    /// Returns the request for operations of this kind and of one group.
+    /// Builds a request from operations that are all of this kind and for one group.
     fn of(operations: &[Operation]) -> Self;
     fn operations(self) -> Vec<Operation>;
     fn response(results: &[(ShareKey, StateResult)], version: i16) -> Self::Response;
     fn results(response: Self::Response) -> BTreeMap<(Uuid, i32), StateResult>;
 }
 
-/// Implements [`StateRequest`]. The four functions write and read the fields of one partition: in the request, and in the
-/// response.
+/// Implements [`StateRequest`]. The four closures write and read one partition's fields, first in the request and then
+/// in the response.
 macro_rules! state_request {
     (
         $request:ident in $asked:ident::$topic:ident, $response:ident in $told:ident::$result:ident,
@@ -100,7 +100,7 @@ macro_rules! state_request {
     };
 }
 
-/// Returns batches as a message has them.
+/// Converts state batches to the wire type of the given module.
 macro_rules! to_wire {
     ($module:ident, $batches:expr) => {{
         let batches = $batches.iter().map(|batch| {
@@ -114,7 +114,7 @@ macro_rules! to_wire {
     }};
 }
 
-/// Returns the batches of a message.
+/// Converts state batches from their wire type.
 macro_rules! from_wire {
     ($batches:expr) => {{
         let batches = $batches.iter().map(|batch| StateBatch {
@@ -127,9 +127,9 @@ macro_rules! from_wire {
     }};
 }
 
-/// Returns the code and the message of an error.
+/// Returns the `error_code` and `error_message` fields for an error.
 pub(crate) fn fields(refusal: &Refusal) -> (i16, Option<StrBytes>) {
-    // Kafka's tools show these texts.
+    // Kafka's default messages, which its tools print.
     let usual = match refusal.error {
         ResponseError::NonEmptyGroup => Some("The group is not empty."),
         ResponseError::UnknownTopicOrPartition => {

@@ -1,8 +1,8 @@
-//! Share groups (KIP-932) on this broker.
+//! Share groups (KIP-932). A broker has three roles:
 //!
-//! As a leader it serves the records of its partitions (`sessions`, `led`), and stores what became of them with share
-//! coordinators (`persister`). It is such a coordinator itself (`coordinators`). As a group's coordinator it has states
-//! made and deleted (`groups`).
+//! - As partition leader it delivers records (`sessions`, `led`) and persists their delivery state (`persister`).
+//! - As share coordinator it stores that state (`coordinators`).
+//! - As group coordinator it has the state initialised and deleted (`groups`).
 
 pub(crate) mod coordinators;
 pub(crate) mod errands;

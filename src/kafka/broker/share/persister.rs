@@ -1,4 +1,4 @@
-//! Takes operations on the states of share partitions to their coordinators (`DefaultStatePersister`).
+//! Routes share state operations to their share coordinators, with retries (`DefaultStatePersister`).
 
 use futures_util::future::join_all;
 use retrial_coordinator::{SHARE_TOPIC, share::StateResult};
@@ -15,7 +15,7 @@ use crate::{
     },
 };
 
-/// How often an operation is tried, and the first pause between two tries, which doubles (`PersisterStateManager`).
+/// The number of attempts, and the initial backoff, which doubles (`PersisterStateManager`).
 const ATTEMPTS: u32 = 5;
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 
@@ -24,7 +24,7 @@ pub(crate) struct Persister {
     pub states: Arc<ShareStates>,
     forwarding: Arc<Forwarding>,
     connector: Connector,
-    /// One connection to each broker, which requests use in turn.
+    /// One connection per broker, used by one request at a time.
     peers: Lock<SortedMap<BrokerId, Arc<tokio::sync::Mutex<Peer>>>>,
 }
 
@@ -96,7 +96,7 @@ impl Persister {
         results.collect()
     }
 
-    /// Sends a request to another broker, in its newest version. Returns `None` if there is no answer.
+    /// Sends a request to another broker, in the latest version. Returns `None` if there is no response.
     pub(crate) async fn send<R: Request>(
         &self,
         broker: BrokerId,
@@ -113,7 +113,7 @@ impl Persister {
             });
             Arc::clone(peer)
         };
-        // Requests do not pile up behind a broker that does not answer.
+        // Time out while queued too, so that requests do not pile up for an unresponsive broker.
         let mut peer = tokio::select! {
             biased;
             peer = peer.lock() => peer,
@@ -125,7 +125,7 @@ impl Persister {
     }
 }
 
-/// True if the coordinator has moved, is not there yet, or does not know a new topic yet.
+/// True if the coordinator has moved, is not available yet, or has not seen a new topic yet.
 fn is_retriable(result: &StateResult) -> bool {
     use ResponseError::{CoordinatorNotAvailable, NotCoordinator, UnknownTopicOrPartition};
     result.as_ref().is_err_and(|it| {

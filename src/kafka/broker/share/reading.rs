@@ -1,4 +1,4 @@
-//! The log of a partition, as a share group reads it.
+//! Reads a partition's log on behalf of a share group.
 
 use retrial_config::ShareReset;
 use retrial_coordinator::share::{Holder, LogBatch, SharePartition, Wish};
@@ -13,20 +13,20 @@ use crate::{
     partition::{error_codes, log_view::ReplicaLog, partition::Partition},
 };
 
-/// The most that is read of one partition at once. A member usually gets only the first batches of it.
+/// The maximum bytes read from one partition at a time. A member usually acquires only the first few batches.
 const READ_BYTES: usize = 1 << 20;
-/// How often a look goes on behind batches that are all aborted.
+/// How many reads one acquisition makes to get past batches that are all aborted.
 const READS: usize = 16;
 
-/// The records that a member gets of one partition.
+/// The records that a member acquired from one partition.
 #[derive(Default)]
 pub(crate) struct Acquisition {
-    /// Whole batches, which may have other records too.
+    /// Whole batches, which can also contain records that were not acquired.
     pub batches: Bytes,
     pub acquired: Vec<SharedRecords>,
 }
 
-/// The limits of a fetch that are left for the next partition.
+/// The remaining limits of a fetch.
 #[derive(Clone, Copy)]
 pub(crate) struct Budget {
     pub wish: Wish,
@@ -34,7 +34,7 @@ pub(crate) struct Budget {
     pub min_one: MinOneMessage,
 }
 
-/// Reads the next records, and locks them for the member.
+/// Reads the next available records and acquires them for the member.
 pub(crate) fn acquire(
     share: &mut SharePartition,
     partition: &Partition,
@@ -86,7 +86,7 @@ fn with_any_of(batches: &[Batch], acquired: &[SharedRecords]) -> Bytes {
     bytes.freeze()
 }
 
-/// Returns where a group begins that has no start yet.
+/// Returns the initial start offset of a share partition, according to `share.auto.offset.reset`.
 pub(crate) async fn first_offset(
     context: &Context,
     partition: &Partition,
@@ -115,7 +115,7 @@ pub(crate) async fn first_offset(
     }
 }
 
-/// Returns the high watermark, unless a new leader does not know it yet.
+/// Returns the high watermark. Fails while that of a new leader may still be out of date.
 pub(crate) fn latest(partition: &Partition) -> Result<Offset, ResponseError> {
     let state = partition.lock();
     let log = ReplicaLog(&state.log);

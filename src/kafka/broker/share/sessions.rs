@@ -1,5 +1,4 @@
-//! Share sessions: the partitions that a member fetches from this broker, and the order of its requests
-//! (`ShareSessionCache`).
+//! Share sessions: the partitions that a member fetches from this broker, and its request epoch (`ShareSessionCache`).
 
 use std::collections::BTreeSet;
 
@@ -32,7 +31,8 @@ impl Sessions {
         Sessions { all: BTreeMap::new(), max }
     }
 
-    /// Returns the session of a request. A new one replaces the member's earlier one.
+    /// Validates a request's epoch and returns its session. The opening epoch replaces any earlier session of the
+    /// member.
     pub(crate) fn enter(
         &mut self,
         key: &SessionKey,

@@ -20,7 +20,7 @@ use crate::{
     },
 };
 
-/// The share partitions of one group, by their topic's id and their number.
+/// The share partitions of one group, by topic id and partition index.
 type OfGroup = BTreeMap<(Uuid, i32), Arc<Led>>;
 
 /// The share sessions of this broker, and the share partitions that it leads.
@@ -42,7 +42,7 @@ impl Shares {
         }
     }
 
-    /// Returns the error of all requests about share groups while `share.version` is 0.
+    /// Fails with UNSUPPORTED_VERSION while `share.version` is 0.
     pub(crate) fn check_enabled(&self) -> Result<(), ResponseError> {
         let image = self.persister.context.metadata.applied_image();
         let is_enabled = image.features().get(SHARE_VERSION).is_some_and(|level| *level > 0);
@@ -66,14 +66,14 @@ impl Shares {
         let own = all.entry(group.clone()).or_default();
         if own.get(&place).is_none_or(|led| led.is_over()) {
             let led = Led::load(key, partition, epoch, Arc::clone(&self.persister), &self.errands);
-            // A group that always has a session would keep the logs of deleted topics open.
+            // Otherwise a group that always has a session would keep the logs of deleted topics open.
             own.retain(|_, led| !led.partition.is_retired());
             own.insert(place, led);
         }
         Ok(Arc::clone(&own[&place]))
     }
 
-    /// Takes a member's acknowledgements, and returns the result for each partition once they are stored.
+    /// Applies a member's acknowledgements, and returns each partition's result once it is persisted.
     pub(crate) async fn acknowledge(
         &self,
         (group, member): &SessionKey,
@@ -106,7 +106,7 @@ impl Shares {
         results
     }
 
-    /// Ends a session, and takes back the member's records. The future ends when that is stored.
+    /// Closes a session and releases the member's acquired records. The future completes when that is persisted.
     pub(crate) fn close(self: &Arc<Self>, key: &SessionKey) -> impl Future<Output = ()> + use<> {
         self.sessions.lock().remove(key);
         let (group, member) = key.clone();
@@ -125,7 +125,7 @@ impl Shares {
         }
     }
 
-    /// Ends the sessions of a connection that has ended.
+    /// Closes the sessions of a closed connection.
     pub(crate) fn connection_ended(self: &Arc<Self>, connection: &Address) {
         let ended = self.sessions.lock().over(connection);
         for key in ended {

@@ -1,7 +1,7 @@
-//! The four checkpoint files of the data directory: recovery points, high watermarks, log starts, and how far logs are
-//! cleaned.
+//! The four checkpoint files of the log directory: recovery points, high watermarks, log start offsets and cleaner
+//! offsets.
 //!
-//! This is their only owner. It knows what the files said at the start, and what is true now.
+//! Only this module reads and writes them.
 
 use retrial_log::{load_offsets, store_offsets};
 
@@ -36,7 +36,7 @@ impl CheckpointFiles {
         })
     }
 
-    /// Returns the offset before which the log was synced, and will not be truncated.
+    /// Returns the offset below which the log is known to be synced, so that recovery can skip it.
     pub fn recovery_point(&self, id: &TopicPartition) -> Offset {
         self.recovery_points.get(id).copied().unwrap_or_default()
     }
@@ -61,19 +61,19 @@ pub struct Checkpoints {
     context: Context,
     /// Weak, because each partition holds the checkpoints.
     partitions: Weak<Partitions>,
-    /// The contents of the files at the start.
+    /// The contents of the files at start-up.
     pub found: CheckpointFiles,
-    /// The entries in `found` for these are of deleted topics that had the same name.
+    /// Partitions whose entries in `found` belong to a deleted topic of the same name.
     forgotten: Lock<SortedSet<TopicPartition>>,
     cleaned: Lock<Cleaned>,
-    /// One task at a time writes a file, so that no older state replaces a newer one.
+    /// Serialises writes, so that an older state never overwrites a newer one.
     turn: tokio::sync::Mutex<()>,
 }
 
 struct Cleaned {
     /// Where the last cleaning of each log ended.
     offsets: Offsets,
-    /// The file says that a log is cleaned beyond the point where it was truncated.
+    /// The file has a cleaner offset past the point to which its log has since been truncated.
     is_stored_too_far: bool,
 }
 
@@ -90,7 +90,7 @@ impl Checkpoints {
         }
     }
 
-    /// Stores recovery points and high watermarks.
+    /// Checkpoints recovery points and high watermarks.
     pub async fn store_ends(&self) {
         if let Err(error) = self.replace_recovery_points().await {
             self.context.fail(&error);
@@ -109,7 +109,7 @@ impl Checkpoints {
         self.store(HIGH_WATERMARKS, &watermarks).await;
     }
 
-    /// Stores the log starts that the segments' names do not tell, as Kafka does.
+    /// Checkpoints the log start offsets that are above the first segment's base offset, as Kafka does.
     pub async fn store_log_starts(&self) {
         let _turn = self.turn.lock().await;
         let Some(partitions) = self.partitions.upgrade() else { return };
@@ -152,18 +152,18 @@ impl Checkpoints {
         self.lock_cleaned().offsets.get(id).copied()
     }
 
-    /// Notes where a cleaning of the log ended. The file follows with [`Checkpoints::store_cleaned`].
+    /// Records where a cleaning of the log ended. [`Checkpoints::store_cleaned`] persists it.
     pub fn set_cleaned(&self, id: &TopicPartition, end: Offset) {
         self.lock_cleaned().offsets.insert(id.clone(), end);
     }
 
-    /// Stores how far logs are cleaned.
+    /// Writes `cleaner-offset-checkpoint`.
     pub async fn store_cleaned(&self) {
         let _turn = self.turn.lock().await;
         let Some(partitions) = self.partitions.upgrade() else { return };
         let offsets = {
             let mut cleaned = self.lock_cleaned();
-            // Before the metadata is applied there are logs that are not open yet.
+            // Until metadata has been applied, a missing partition may just not be open yet.
             if self.context.metadata.is_published() {
                 cleaned.offsets.retain(|id, _| partitions.get(id).is_some());
             }
@@ -184,7 +184,7 @@ impl Checkpoints {
         }
     }
 
-    /// Removes all entries for a new log. They are of a deleted topic that had the same name.
+    /// Removes all entries for a newly created log; they belong to a deleted topic of the same name.
     pub async fn forget(&self, id: &TopicPartition) {
         {
             let cleaned = &mut *self.lock_cleaned();
@@ -198,14 +198,14 @@ impl Checkpoints {
         }
     }
 
-    /// Removes the entries of partitions that are gone.
+    /// Rewrites the files without the entries of removed partitions.
     pub async fn partitions_removed(&self) {
         self.store_ends().await;
         self.store_log_starts().await;
         self.store_cleaned().await;
     }
 
-    /// Returns the entries of the logs that this process has not opened yet. They stay true.
+    /// Returns the entries of logs that this process has not opened yet, which must be carried over.
     fn of_unopened(&self, partitions: &Partitions, found: &Offsets) -> Offsets {
         if self.context.metadata.is_published() {
             return Offsets::new();

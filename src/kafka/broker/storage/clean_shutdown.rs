@@ -1,7 +1,7 @@
-//! The file `.kafka_cleanshutdown`: the last process stopped in good order, and all its logs are durable.
+//! The `.kafka_cleanshutdown` file, which shows that the previous process shut down cleanly with all logs synced.
 //!
-//! The file also has the broker epoch of that process. With it the next process proves to the controller that nothing
-//! was lost (KIP-966).
+//! It holds that process's broker epoch, with which the next process proves to the controller that no data was lost
+//! (KIP-966).
 
 use retrial_env::OpenMode;
 use retrial_log::{Shutdown, read_text};
@@ -14,11 +14,11 @@ use crate::{
 
 const FILE: &str = ".kafka_cleanshutdown";
 
-/// How the last process stopped.
+/// How the previous process stopped.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LastShutdown {
     pub kind: Shutdown,
-    /// [`BrokerEpoch::NONE`] if the process did not stop in good order, or was not registered.
+    /// [`BrokerEpoch::NONE`] if the shutdown was unclean or the broker was not registered.
     pub broker_epoch: BrokerEpoch,
 }
 
@@ -26,7 +26,7 @@ impl LastShutdown {
     pub(crate) fn load(disk: &dyn Disk) -> Result<Self, CheckpointError> {
         let text = read_text(disk, FILE)?;
         let kind = text.as_ref().map_or(Shutdown::Unclean, |_| Shutdown::Clean);
-        // As in Kafka, a text that cannot be read is an unknown epoch.
+        // As in Kafka, an unparsable file means an unknown epoch.
         let value: serde_json::Value =
             serde_json::from_str(&text.unwrap_or_default()).unwrap_or_default();
         let broker_epoch = value["brokerEpoch"].as_i64().map_or(BrokerEpoch::NONE, BrokerEpoch);

@@ -1,7 +1,7 @@
-//! Compacts this broker's logs, the dirtiest first (`LogCleaner`, `LogCleanerManager`).
+//! Log compaction, dirtiest log first (`LogCleaner`, `LogCleanerManager`).
 //!
-//! Kafka has threads for it. Here it is a background job of the disk queue, which lets other jobs run between two
-//! steps. `log.cleaner.threads` is not modelled.
+//! Kafka uses dedicated threads. Here it is a background job on the disk queue, which yields between steps.
+//! `log.cleaner.threads` is not modelled.
 
 use std::sync::atomic::Ordering;
 
@@ -18,10 +18,10 @@ pub(crate) struct Cleaner {
     logs: Logs,
 }
 
-/// A shorter pause is none.
+/// The shortest sleep. A shorter throttle delay becomes a yield.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(1);
 
-/// A log, and what a cleaning of it would do.
+/// A log and its cleanable range.
 type Filthy = (Arc<Partition>, Cleanable);
 
 impl Cleaner {
@@ -29,12 +29,12 @@ impl Cleaner {
         Cleaner { logs }
     }
 
-    /// Returns how long to rest if no log needs compaction; never 0, or nothing else would happen in a simulated world.
+    /// Returns the backoff when no log needs compaction. Never zero, or simulated time could not advance.
     pub(crate) fn backoff(&self) -> Duration {
         self.logs.context.current_config.get().cleaner_backoff.max(SHORTEST_PAUSE)
     }
 
-    /// Cleans the dirtiest log, if one is due. Returns true if there was one: there may be another then.
+    /// Cleans the dirtiest log that is due. Returns true if there was one, in which case the caller should try again.
     pub(crate) async fn clean_filthiest(&self) -> bool {
         let (partition, cleanable) = match self.filthiest() {
             Ok(None) => return false,
@@ -55,7 +55,7 @@ impl Cleaner {
         true
     }
 
-    /// Returns the log with the largest share of dirty bytes, of those with enough of them.
+    /// Returns the log with the highest dirty ratio among those that are due.
     fn filthiest(&self) -> Result<Option<Filthy>, (Arc<Partition>, LogError)> {
         let now = self.logs.context.wall_time();
         let mut filthiest: Option<Filthy> = None;
@@ -137,10 +137,10 @@ impl Cleaner {
         }
     }
 
-    /// Does a step, if the log still has all its records; `None` if not.
+    /// Runs one cleaning step. Returns `None` if the log was truncated or deleted in the meantime.
     ///
-    /// A new topic may take the directory of a deleted one. While the log is locked and not retired the directory is its
-    /// own.
+    /// A recreated topic can take over the directory, so steps between segments run with the log locked and not
+    /// retired.
     async fn step(
         &self,
         partition: &Partition,
@@ -155,7 +155,7 @@ impl Cleaner {
         };
         let step = match at_once {
             Some(step) => step,
-            // A batch may unpack to many bytes.
+            // Decompressing a batch can be slow.
             None => {
                 let work = self.logs.context.compute(move || (cleaning.step(), cleaning));
                 let (step, after) = work.await;
@@ -165,14 +165,14 @@ impl Cleaner {
         };
         match step {
             Ok(step) => Ok(Some((cleaning, step))),
-            // It may have read what was being cut off.
+            // The step may have read from a range that was being truncated.
             Err(_) if !partition.log().is_as_cleaned(&cleaning) => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    /// Lets other jobs run between two steps, and keeps `log.cleaner.io.max.bytes.per.second` (`Throttler`). A step counts
-    /// as if it had read as much as it may.
+    /// Yields between steps, and enforces `log.cleaner.io.max.bytes.per.second` (`Throttler`). Each step is charged its
+    /// maximum size.
     async fn rest(&self, bytes: u64) {
         let rate = self.logs.context.current_config.get().cleaner_rate;
         match Duration::try_from_secs_f64(bytes as f64 / rate) {
@@ -181,7 +181,7 @@ impl Cleaner {
         }
     }
 
-    /// Leaves a log whose batches cannot be read as it is, as Kafka does. Any other error stops the broker.
+    /// Marks a corrupt log as uncleanable, as Kafka does. Any other error stops the broker.
     fn failed(&self, partition: &Partition, error: &LogError) {
         let log = partition.log();
         if partition.is_retired() {
@@ -196,7 +196,7 @@ impl Cleaner {
         self.discard(partition);
     }
 
-    /// Removes what an unfinished cleaning has written.
+    /// Removes the files of an unfinished cleaning.
     fn discard(&self, partition: &Partition) {
         let log = partition.log();
         if partition.is_retired() {

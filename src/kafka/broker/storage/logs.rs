@@ -5,7 +5,7 @@ use crate::{
     context::Context, partition::partitions::Partitions, storage::checkpoints::Checkpoints,
 };
 
-/// All clones are the same.
+/// A cheaply cloneable handle to the partitions and their checkpoints.
 #[derive(Clone)]
 pub struct Logs {
     pub context: Context,

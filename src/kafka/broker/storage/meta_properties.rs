@@ -1,10 +1,10 @@
-//! `meta.properties`: the broker and the cluster that a data directory belongs to.
+//! `meta.properties`, which records the node and the cluster that a data directory belongs to.
 //!
-//! The broker writes the file when it first uses the directory. It reads the file at every start, so that no broker
-//! uses the directory of another broker or cluster.
+//! It is written on first use and verified at every start, so that a node never uses another's directory.
 //!
-//! Departure: Kafka refuses a directory that `kafka-storage` has not formatted (`KafkaRaftServer.initializeLogDirs`).
-//! Here a broker formats an empty directory itself, and refuses one that holds something else. The file has no date.
+//! Departure from Kafka, which rejects a directory that `kafka-storage` has not formatted
+//! (`KafkaRaftServer.initializeLogDirs`): a node formats an empty directory itself, and rejects one with foreign
+//! contents. The file has no date comment.
 
 use retrial_env::Rng;
 use retrial_log::{id_from_text, id_to_text, read_text, write_atomically};
@@ -12,12 +12,12 @@ use retrial_log::{id_from_text, id_to_text, read_text, write_atomically};
 use crate::{ids::draw_id, prelude::*};
 
 const FILE: &str = "meta.properties";
-/// A crash may leave this file of the very first write.
+/// A crash during the very first write can leave this file.
 const UNFINISHED: &str = "meta.properties.tmp";
-/// The root of a new file system is not quite empty.
+/// Present in the root of a new file system, which still counts as empty.
 const LOST_AND_FOUND: &str = "lost+found";
 
-/// Why a data directory is not this broker's.
+/// Why a node cannot use a data directory.
 #[derive(Debug, thiserror::Error)]
 pub enum DirectoryError {
     #[error(transparent)]
@@ -36,7 +36,7 @@ pub enum DirectoryError {
     Write(io::Error),
 }
 
-/// `MetaProperties` as its two versions have it; version 0 calls the node `broker.id`.
+/// `MetaProperties`, in version 0 or 1. Version 0 has `broker.id` instead of `node.id`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct MetaProperties {
     version: i32,
@@ -96,18 +96,18 @@ fn load(disk: &dyn Disk) -> Result<Option<MetaProperties>, CheckpointError> {
 /// Returns the cluster that a data directory belongs to; `None` if it has not been used yet.
 ///
 /// # Errors
-/// A `meta.properties` that cannot be read.
+/// Fails if `meta.properties` cannot be read or parsed.
 pub fn cluster_of(disk: &dyn Disk) -> Result<Option<String>, CheckpointError> {
     Ok(load(disk)?.map(|properties| properties.cluster_id))
 }
 
-/// Returns a new cluster's id, like `kafka-storage random-uuid`.
+/// Generates a cluster id, like `kafka-storage random-uuid`.
 pub fn new_cluster_id(rng: &Rng) -> String {
     id_to_text(draw_id(&mut rng.stream("cluster-id")))
 }
 
-/// Formats an empty data directory, or checks that it is this broker's (`MetaPropertiesEnsemble.verify`). Returns the
-/// directory's id.
+/// Formats an empty data directory, or verifies that it belongs to this node and cluster
+/// (`MetaPropertiesEnsemble.verify`). Returns the directory id.
 pub async fn claim_directory(
     env: &Env,
     node_id: BrokerId,

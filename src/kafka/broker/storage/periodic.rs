@@ -1,4 +1,4 @@
-//! Periodic work on the logs (`LogManager` and its schedule).
+//! Periodic log maintenance: flushing, checkpoints, retention and compaction (`LogManager`'s scheduled tasks).
 
 use crate::prelude::*;
 use crate::{
@@ -10,11 +10,11 @@ use crate::{
 pub(crate) enum PeriodicTask {
     /// Syncs the logs whose `flush.ms` has passed.
     Flush,
-    /// Stores recovery points and high watermarks.
+    /// Checkpoints recovery points and high watermarks.
     CheckpointEnds,
-    /// Stores high watermarks alone, on a broker with replicated partitions.
+    /// Checkpoints only the high watermarks; runs on a broker with replicated partitions.
     CheckpointHighWatermarks,
-    /// Stores log starts.
+    /// Checkpoints log start offsets.
     CheckpointStarts,
     /// Removes old segments of logs that are not compacted.
     Retention,
@@ -28,7 +28,7 @@ pub(crate) struct LogUpkeep {
 }
 
 impl LogUpkeep {
-    /// Schedules the first turn of the tasks that every broker has.
+    /// Schedules the first run of the tasks that every broker has.
     pub(crate) fn start(self: &Arc<Self>) {
         let config = &self.logs.context.config.broker;
         let now = self.logs.context.now();
@@ -60,7 +60,8 @@ impl LogUpkeep {
         });
     }
 
-    /// Does one turn, and schedules the next. With an interval of 0 there is none (`KafkaScheduler.schedule`).
+    /// Runs a task and schedules its next run. An interval of 0 means that it runs only once
+    /// (`KafkaScheduler.schedule`).
     async fn perform(self: Arc<Self>, task: PeriodicTask) {
         let config = &self.logs.context.config.broker;
         let interval = match task {
@@ -100,19 +101,20 @@ impl LogUpkeep {
         let now = self.logs.context.now();
         for partition in self.logs.partitions.all() {
             if !partition.is_retired() && partition.log().has_waited_for_flush(now) {
-                // An error stops the broker.
+                // A failed flush stops the broker by itself.
                 let _ = partition.flush().await;
             }
         }
     }
 
-    /// Applies retention to the logs of some policies. The new log starts are durable before a segment is removed.
+    /// Applies retention to the logs whose cleanup policy matches. The new log start offsets are checkpointed before
+    /// any segment is deleted.
     async fn retain(&self, applies: impl Fn(CleanupPolicy) -> bool) {
         let now = self.logs.context.wall_time();
         let mut expired = Vec::new();
         for partition in self.logs.partitions.all() {
             let mut log = partition.log();
-            // The directory of a deleted log may be another's by now.
+            // A deleted log's directory may already belong to a recreated topic.
             if partition.is_retired() || !applies(log.config().cleanup_policy) {
                 continue;
             }
@@ -133,7 +135,7 @@ impl LogUpkeep {
         self.logs.checkpoints.store_log_starts().await;
         for partition in expired {
             if let Err(error) = self.delete_expired(&partition).await {
-                // Its directory may have gone with its topic meanwhile.
+                // The topic's directory may have been deleted in the meantime.
                 if !partition.is_retired() {
                     return self.logs.context.fail(&error);
                 }

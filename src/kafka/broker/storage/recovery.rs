@@ -1,4 +1,4 @@
-//! Opens logs of the data directory, and recovers them if they were not closed in good order.
+//! Opens the logs of the data directory, recovering them after an unclean shutdown.
 
 use retrial_env::Clock;
 use retrial_log::{Cut, OpenOptions, Recovery, Shutdown, store_partition_metadata};
@@ -16,8 +16,8 @@ use crate::{
     },
 };
 
-/// The largest batch of metadata. A decision of the controller is one batch, whatever its size. Kafka divides batches
-/// that are larger than `KafkaRaftClient.MAX_BATCH_SIZE_BYTES`.
+/// The size limit of a metadata batch. Each controller operation is one batch, whatever its size, whereas Kafka splits
+/// batches above `KafkaRaftClient.MAX_BATCH_SIZE_BYTES`.
 const METADATA_BATCH_BYTES: u32 = 1 << 30;
 
 fn options(
@@ -48,7 +48,7 @@ pub(crate) async fn open_metadata_log(
     files: &CheckpointFiles,
 ) -> Result<Log, LogError> {
     let id = TopicPartition::new(METADATA_TOPIC, 0);
-    // Snapshots decide what may be removed, and the quorum when the log is synced. Its sizes are not those of topics.
+    // Topic defaults do not apply: snapshots drive retention, the quorum drives syncs, and it has its own size limits.
     let topic = Arc::new(TopicConfig {
         cleanup_policy: CleanupPolicy::Delete,
         retention: None,
@@ -61,7 +61,8 @@ pub(crate) async fn open_metadata_log(
         log_append_time: false,
         ..config.broker.topic_defaults.clone()
     });
-    // `.kafka_cleanshutdown` is about the other logs: a process may write it that left them closed.
+    // Always recover: `.kafka_cleanshutdown` covers only the other logs, and a process that never opened them may write
+    // it.
     let options = options(&*env.clock, Shutdown::Unclean, config, &config.broker, files, &id);
     let disk = Arc::clone(&env.disk);
     let (log, recovery) = Log::open(disk, &id.to_string(), topic, &options).await?;
@@ -69,7 +70,7 @@ pub(crate) async fn open_metadata_log(
     Ok(log)
 }
 
-/// Says which records were lost, because their clients may have been told that they are there.
+/// Warns of records that recovery truncated, because they may have been acknowledged to clients.
 fn warn_of_cut(node: BrokerId, id: &TopicPartition, recovery: &Recovery) {
     let Some(Cut { offset, upto, bytes }) = recovery.cut else { return };
     let node = node.0;
@@ -118,7 +119,7 @@ impl PartitionOpener {
             let stored = store_partition_metadata(context.disk.as_ref(), &dir, topic_id).await;
             stored.map_err(|source| LogError::Io { action: "describe", path: dir, source })?;
         } else {
-            // Records up to here are known to be committed. Replication finds out about the others.
+            // Records below the checkpointed high watermark are known to be committed. Replication determines the rest.
             log.restore_high_watermark(files.high_watermark(&id));
             self.observe_recovery(&id, &log, &recovery);
         }
@@ -132,7 +133,7 @@ impl PartitionOpener {
         Ok(partition)
     }
 
-    /// Returns a replica that knows nothing yet.
+    /// Creates a replica that has no metadata yet.
     fn new_replica(&self) -> Replica {
         let config = &self.logs.context.config.broker.replication;
         Replica::new(ReplicaConfig {

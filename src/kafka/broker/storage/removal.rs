@@ -1,10 +1,9 @@
-//! Removes old files and directories after a delay, because requests may still read them.
+//! Deletes files and directories after a delay, because requests may still be reading them.
 //!
-//! As in Kafka, the directory of a partition gets another name at once. So a topic of the same name can be created
-//! meanwhile. A directory that belongs to another topic than the metadata says is moved aside and kept, as Kafka keeps
-//! strays.
+//! As in Kafka, a deleted partition's directory is renamed at once, so that the topic can be recreated in the meantime.
+//! A directory whose topic id differs from the metadata's is a stray: it is renamed and kept.
 //!
-//! Departure: the new name has the topic's id, and a number if the name is taken, where Kafka draws a random id.
+//! Departure from Kafka: the new name contains the topic id, plus a counter if that is taken, instead of a random id.
 
 use retrial_log::load_partition_metadata;
 
@@ -13,7 +12,7 @@ use crate::{context::Context, prelude::*};
 /// Suffixes of directories (`UnifiedLog.DeleteDirSuffix`, `StrayDirSuffix`).
 const DELETED: &str = "-delete";
 const STRAY: &str = "-stray";
-/// The longest name that file systems take.
+/// The maximum length of a file name, in bytes (`NAME_MAX`).
 const MAX_NAME: usize = 255;
 
 /// Removes the files or directories after the delay.
@@ -31,7 +30,7 @@ pub(crate) fn remove_deleted(context: &Context, log: &mut Log) {
     }
 }
 
-/// Removes the paths now. A file that was in the directory of a deleted topic is gone already.
+/// Removes the paths now. A missing one is not an error: it may have gone with a deleted topic's directory.
 fn remove(context: &Context, paths: Vec<String>) {
     for path in paths {
         match context.disk.remove(&path) {
@@ -56,7 +55,8 @@ pub(crate) fn remove_partition(
     Ok(())
 }
 
-/// Renames the partition's directory if it belongs to another topic, which was deleted while this broker was down.
+/// Renames the partition's directory if it has a different topic id: the topic was recreated while this broker was
+/// down.
 pub(crate) async fn set_stray_aside(
     context: &Context,
     id: &TopicPartition,
@@ -76,7 +76,7 @@ pub(crate) async fn set_stray_aside(
     sync_names(&*context.disk).await
 }
 
-/// Schedules the removals that were due when the broker last went down.
+/// Reschedules the removals that were pending when the broker last stopped.
 pub(crate) fn resume_removals(context: &Context, delay: Duration) {
     let names = context.disk.list("").unwrap_or_default();
     for name in names.into_iter().filter(|name| name.ends_with(DELETED)) {
@@ -84,8 +84,8 @@ pub(crate) fn resume_removals(context: &Context, delay: Duration) {
     }
 }
 
-/// Returns a name that no directory has. A partition may have come back and gone again before its first directory was
-/// removed. Long names of topics are cut (`LocalLog.logDirNameWithSuffixCappedLength`).
+/// Returns an unused directory name. A partition can be added and removed again before its first directory is deleted.
+/// Long topic names are truncated (`LocalLog.logDirNameWithSuffixCappedLength`).
 fn free_name(context: &Context, id: &TopicPartition, topic_id: Uuid, suffix: &str) -> String {
     let mut names = (0..).map(|turn: u32| {
         let turn = if turn == 0 { String::new() } else { format!("-{turn}") };
@@ -102,7 +102,7 @@ fn move_dir(context: &Context, from: &str, to: &str) -> Result<(), LogError> {
     moved.map_err(|source| LogError::Io { action: "rename", path: from.into(), source })
 }
 
-/// Makes the new names of directories durable.
+/// Syncs the data directory, which makes creations and renames of its entries durable.
 pub(crate) async fn sync_names(disk: &dyn Disk) -> Result<(), LogError> {
     let synced = disk.sync_dir("").await;
     synced.map_err(|source| LogError::Io {

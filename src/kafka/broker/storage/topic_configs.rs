@@ -1,4 +1,4 @@
-//! The settings of topics, as the logs on this broker use them.
+//! Applies topic configurations to this broker's logs.
 
 use retrial_config::Side;
 use retrial_log::TransactionVerification;
@@ -10,7 +10,7 @@ use crate::{
     storage::logs::Logs,
 };
 
-/// Returns the topic's settings over the broker's. The controller refused settings that do not fit.
+/// Returns the broker's defaults with the topic's overrides. The controller has already rejected invalid ones.
 pub(crate) fn topic_config(broker: &BrokerConfig, topic: &TopicImage) -> TopicConfig {
     let defaults = &broker.topic_defaults;
     let mut settings = Settings::new(Side::Topic);
@@ -22,7 +22,7 @@ pub(crate) fn topic_config(broker: &BrokerConfig, topic: &TopicImage) -> TopicCo
     defaults.over(&settings).unwrap_or_else(|_| defaults.clone())
 }
 
-/// Returns whether logs ask for a verification before a client's first append to a transaction.
+/// Returns whether logs require verification (KIP-890) before a transaction's first append.
 pub(crate) fn verification(node: &NodeConfig, broker: &BrokerConfig) -> TransactionVerification {
     match broker.transactions.partition_verification {
         true => node.behaviour.log.transaction_verification,
@@ -30,7 +30,7 @@ pub(crate) fn verification(node: &NodeConfig, broker: &BrokerConfig) -> Transact
     }
 }
 
-/// Gives the logs their new settings.
+/// Passes configuration changes to the open logs.
 pub(crate) struct TopicConfigs(pub Logs);
 
 impl Subscriber for TopicConfigs {

@@ -17,7 +17,7 @@ use crate::{
 
 pub(crate) type Transactions = Coordinators<TransactionKind>;
 
-/// Makes the coordinators of `__transaction_state`.
+/// Creates the coordinators of `__transaction_state`.
 pub struct TransactionKind {
     config: TransactionConfig,
     policy: TransactionPolicy,
@@ -66,11 +66,11 @@ impl Kind for TransactionKind {
     }
 
     fn perform(&self, coordinator: i32, of: MarkersToSend) {
-        // The receiver ends with the broker.
+        // The receiver is dropped only at shutdown.
         let _ = self.markers.send(Marker { coordinator, of });
     }
 
-    /// Does nothing: a deleted partition gets no marker.
+    /// Nothing to do: the marker task skips deleted partitions.
     fn partitions_deleted(
         _: &mut TransactionCoordinator,
         _: Now,

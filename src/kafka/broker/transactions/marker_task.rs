@@ -1,7 +1,6 @@
-//! Sends the markers that end transactions to the leaders of their partitions (`TransactionMarkerChannelManager`).
+//! Sends transaction markers to the leaders of their partitions (`TransactionMarkerChannelManager`).
 //!
-//! One task sends them all, and tells the coordinator the outcome for each partition. The coordinator repeats what
-//! failed.
+//! One task sends them all, and reports each partition's result to the coordinator, which retries the failures.
 
 use tokio::sync::mpsc;
 
@@ -54,8 +53,7 @@ impl MarkerTask {
         }
     }
 
-    /// Puts the marker into the outboxes of the partitions' leaders. A partition that does not exist any more needs
-    /// none.
+    /// Queues the marker for the leader of each of its partitions. A partition that no longer exists counts as done.
     fn dispatch(&mut self, marker: Marker) {
         let image = self.context.metadata.applied_image();
         let mut by_leader: SortedMap<BrokerId, Vec<TopicPartition>> = SortedMap::new();

@@ -1,4 +1,4 @@
-//! The markers that end transactions, as requests to the leaders of their partitions.
+//! Encodes transaction markers as WriteTxnMarkers requests, and decodes the responses.
 
 use kafka_protocol::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic,
@@ -11,14 +11,15 @@ use crate::{prelude::*, transactions::outboxes::Item};
 /// A marker for some partitions of a transaction.
 #[derive(Clone, Debug)]
 pub struct Marker {
-    /// The partition of `__transaction_state` whose coordinator wants it.
+    /// The `__transaction_state` partition of the coordinator that sends it.
     pub coordinator: i32,
     pub of: MarkersToSend,
 }
 
 impl Item for Marker {
     type Request = WriteTxnMarkersRequest;
-    /// A tagged field says what version 2 adds (KIP-1228), so the packets of trials stay as they are.
+    /// The transaction version, which version 2 adds (KIP-1228), travels in a tagged field so that digests do not
+    /// change.
     const VERSION: i16 = 1;
 
     fn request(markers: &[Marker]) -> WriteTxnMarkersRequest {
@@ -42,7 +43,7 @@ impl Item for Marker {
     }
 }
 
-/// The errors by producer and partition; 0 for a marker that is written.
+/// The error codes by producer and partition; 0 if the marker was written.
 pub(crate) type Errors = SortedMap<(ProducerId, TopicPartition), i16>;
 
 pub(crate) fn errors(response: WriteTxnMarkersResponse) -> Errors {

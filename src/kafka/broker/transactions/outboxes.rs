@@ -1,4 +1,4 @@
-//! Requests to brokers with one on its way to each. What comes meanwhile goes together in the next one.
+//! Batches items into requests to other brokers, with at most one request in flight per broker.
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use retrial_protocol::codecs::Request;
@@ -10,10 +10,10 @@ use crate::{
     peer::PeerError,
 };
 
-/// A part of a request.
+/// An item that can be batched with others into one request.
 pub(crate) trait Item: Send + Sync + Sized + 'static {
     type Request: Request<Response: Send> + Send + Sync;
-    /// As brokers of one version speak it to each other.
+    /// The request version used between brokers.
     const VERSION: i16;
 
     fn request(items: &[Self]) -> Self::Request;
@@ -31,7 +31,7 @@ pub(crate) struct Outboxes<T: Item> {
 struct Outbox<T> {
     address: Address,
     items: Vec<T>,
-    /// `None` while a request is on its way.
+    /// `None` while a request is in flight.
     channel: Option<BrokerChannel>,
 }
 
@@ -58,7 +58,7 @@ impl<T: Item> Outboxes<T> {
         &mut outbox.items
     }
 
-    /// Sends what has gathered for brokers that have answered their last request.
+    /// Sends the queued items to each broker that has no request in flight.
     pub(crate) fn send(&mut self) {
         for (broker, outbox) in &mut self.by_broker {
             if outbox.items.is_empty() {
@@ -75,7 +75,7 @@ impl<T: Item> Outboxes<T> {
         }
     }
 
-    /// Waits for the next answer, and returns it with the items of its request. May be dropped before that.
+    /// Waits for the next response, and returns it with the items of its request. Cancel-safe.
     pub(crate) async fn next(&mut self) -> (Vec<T>, Answer<T>) {
         let Some(answered) = self.under_way.next().await else {
             return std::future::pending().await;

@@ -1,8 +1,9 @@
-//! Asks the transaction coordinator about a partition before a transaction writes to it
-//! (`AddPartitionsToTxnManager`, KIP-890).
+//! Verifies with the transaction coordinator that a transaction may write to a partition (`AddPartitionsToTxnManager`,
+//! KIP-890).
 //!
-//! Without this a delayed request could begin a transaction that no coordinator ever ends. The partition must be part of
-//! the open transaction, or becomes one if the client knows transaction version 2. One task sends all questions.
+//! Without this a delayed Produce request could start a hanging transaction that no coordinator ever ends. The
+//! partition must already be part of the open transaction, or is added to it if the client supports transaction version
+//! 2. One task sends all verification requests.
 
 use std::cmp::Ordering;
 
@@ -26,34 +27,34 @@ use crate::{
     },
 };
 
-/// The client's knowledge of transactions, by the version of its request (`TransactionSupportedOperation`).
+/// What the client supports, inferred from its request version (`TransactionSupportedOperation`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Client {
     /// It does not know TRANSACTION_ABORTABLE.
     Old,
     KnowsAbortable,
-    /// Transaction version 2: its requests add their partitions to the transaction.
+    /// Transaction version 2: its requests implicitly add their partitions to the transaction.
     AddsPartitions,
 }
 
-/// The partitions that had to be verified, each with its guard, or the reason why nothing may be written.
+/// The partitions that needed verification, each with its verification guard or the error that prevents the write.
 pub(crate) type Verified = SortedMap<TopicPartition, Result<VerificationGuard, ResponseError>>;
 type Refused = SortedMap<TopicPartition, ResponseError>;
 
-/// A question to the coordinator of one transaction.
+/// A pending verification for one transaction.
 struct Question {
     transaction: AddPartitionsToTxnTransaction,
     client: Client,
     answer: oneshot::Sender<Refused>,
 }
 
-/// Takes the questions of requests.
+/// The handle through which request handlers verify transactions.
 pub struct Verification {
     context: Context,
     questions: mpsc::UnboundedSender<Question>,
 }
 
-/// The questions that the task has not seen yet.
+/// The receiving end of the verification queue.
 pub struct Questions(mpsc::UnboundedReceiver<Question>);
 
 impl Verification {
@@ -62,8 +63,8 @@ impl Verification {
         (Verification { context, questions }, Questions(receiver))
     }
 
-    /// Verifies that the producer's transaction may write to the partitions. Each comes with the first sequence that the
-    /// producer writes there. Partitions in which the transaction has written already need no verification.
+    /// Verifies that the producer's transaction may write to the partitions, each given with the batch's base sequence.
+    /// Partitions that the transaction has already written to need no verification.
     pub(crate) async fn verify(
         &self,
         transactional_id: &TransactionalId,
@@ -91,7 +92,7 @@ impl Verification {
             .with_verify_only(!bumps_epoch)
             .with_topics(topics_to_add(&asked));
         let (answer, refused) = oneshot::channel();
-        // The task ends with the broker, and this request with it.
+        // The task stops only at shutdown; the closed channel is handled below.
         let _ = self.questions.send(Question { transaction, client, answer });
         let refused = match refused.await {
             Ok(refused) => refused,
@@ -125,13 +126,13 @@ impl Item for Question {
 }
 
 impl Question {
-    /// Answers with one error for all partitions.
+    /// Completes the verification with the same error for all partitions.
     fn refuse(self, error: ResponseError) {
         let partitions = self.transaction.topics.iter().flat_map(|topic| {
             topic.partitions.iter().map(|index| TopicPartition::new(topic.name.as_str(), *index))
         });
         let refused = partitions.map(|partition| (partition, error)).collect();
-        // The request may have been given up.
+        // The request may have been abandoned.
         let _ = self.answer.send(refused);
     }
 
@@ -151,7 +152,7 @@ impl Question {
 }
 
 impl Client {
-    /// Returns the coordinator's error as the client's producer expects it.
+    /// Maps the coordinator's error to one that this client understands.
     fn told(self, error: ResponseError) -> ResponseError {
         match error {
             ResponseError::ProducerFenced => ResponseError::InvalidProducerEpoch,
@@ -163,7 +164,7 @@ impl Client {
     }
 }
 
-/// Sends the questions to the coordinators.
+/// Sends the verifications to the coordinators.
 pub(crate) struct VerificationTask {
     context: Context,
     transactions: Arc<Transactions>,
@@ -199,8 +200,8 @@ impl VerificationTask {
         }
     }
 
-    /// Puts the question into the outbox of the coordinator. A request has one question for each transactional id. If
-    /// there are two, the older is of a connection that the producer has given up, or of a fenced producer.
+    /// Queues a verification for its coordinator. A request can carry only one per transactional id. Of two, the older
+    /// comes from a connection that the producer has abandoned or from a fenced producer, so it is failed.
     fn dispatch(&mut self, question: Question) {
         let id = &question.transaction.transactional_id;
         let coordinator = self.transactions.coordinator_of(id);

@@ -1,6 +1,6 @@
-//! Building one batch, record by record, as a producer does.
+//! Builds a batch record by record, as a producer does.
 //!
-//! Sizes are counted as in Java's `MemoryRecordsBuilder`, so that a batch is full after the same record.
+//! Sizes are estimated as in Java's `MemoryRecordsBuilder`, so that a batch fills up at the same record.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use retrial_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
@@ -47,11 +47,11 @@ impl Default for BatchOptions {
     }
 }
 
-/// A batch under construction. Records are encoded at once; offsets count from 0 without gaps.
+/// A batch under construction. Records are encoded as they are appended, with consecutive offsets from 0.
 #[derive(Debug)]
 pub struct BatchBuilder {
     compression: Compression,
-    /// The finished batch should not exceed this many bytes once it has a record.
+    /// The target size in bytes. Only the first record may exceed it.
     limit: usize,
     /// Space for the header, then the uncompressed records.
     buffer: BytesMut,
@@ -61,8 +61,8 @@ pub struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    /// `limit` is the producer's `batch.size`, or more if its first record needs more (see
-    /// [`BatchBuilder::upper_bound`]). One record always fits.
+    /// Creates an empty batch. `limit` is in bytes: the producer's `batch.size`, or more if the first record needs it
+    /// (see [`BatchBuilder::upper_bound`]). The first record always fits.
     pub fn new(compression: Compression, limit: usize) -> Self {
         let mut buffer = BytesMut::with_capacity(limit.clamp(HEADER_LEN, 1 << 14));
         buffer.put_bytes(0, HEADER_LEN);
@@ -76,7 +76,7 @@ impl BatchBuilder {
         }
     }
 
-    /// Returns the largest size of a batch with only this record, uncompressed.
+    /// Returns an upper bound, in bytes, on the uncompressed size of a batch with only this record.
     pub fn upper_bound(
         key: Option<&[u8]>,
         value: Option<&[u8]>,
@@ -90,7 +90,7 @@ impl BatchBuilder {
         self.count
     }
 
-    /// True until the first record.
+    /// True if no record has been appended.
     pub fn is_empty(&self) -> bool {
         self.count == 0
     }
@@ -100,7 +100,7 @@ impl BatchBuilder {
         self.max_timestamp
     }
 
-    /// Returns the estimated size of the batch if it were built now, as Java's builder estimates it.
+    /// Estimates the size in bytes of the batch if it were built now, as Java's builder does.
     pub fn estimated_size(&self) -> usize {
         match self.compression {
             Compression::None => self.buffer.len(),
@@ -111,7 +111,7 @@ impl BatchBuilder {
         }
     }
 
-    /// True if the batch has a record and has reached its limit, by the estimate.
+    /// True if the batch is not empty and its estimated size has reached the limit.
     pub fn is_full(&self) -> bool {
         self.count > 0 && self.limit <= self.estimated_size()
     }
@@ -202,7 +202,8 @@ impl BatchBuilder {
     }
 }
 
-/// Returns the batch with another compression, for a topic whose `compression.type` is not `producer`.
+/// Re-encodes the batch with another codec, for a topic whose `compression.type` is not `producer`. Fails if its
+/// records cannot be decoded.
 pub fn recompress(batch: &Batch, compression: Compression) -> Result<Bytes, BatchError> {
     let mut builder = BatchBuilder::new(compression, batch.bytes.len());
     for record in batch.records()? {
@@ -226,7 +227,7 @@ pub fn recompress(batch: &Batch, compression: Compression) -> Result<Bytes, Batc
     }))
 }
 
-/// Returns a copy of the batch with another producer identity, for a producer whose epoch was bumped before a retry.
+/// Returns a copy of the batch with a new producer id, epoch and base sequence, for a retry after an epoch bump.
 pub fn set_producer(batch: &[u8], id: ProducerId, epoch: ProducerEpoch, base: Sequence) -> Bytes {
     let mut copy = BytesMut::from(batch);
     let mut fields = &mut copy[PRODUCER_ID_AT..PRODUCER_ID_AT + 14];

@@ -1,7 +1,7 @@
-//! The compression codecs of batches.
+//! The compression codecs of record batches.
 //!
-//! A few hostile bytes can decompress to gigabytes. Kafka decompresses while it reads, without a limit; here payloads
-//! are decompressed whole, up to a limit.
+//! A few malicious bytes can decompress to gigabytes. Kafka decompresses as a stream, without a limit; here a payload
+//! is decompressed in one piece, up to a limit.
 
 use std::{
     fmt,
@@ -15,12 +15,12 @@ use lz4_flex::frame::{FrameDecoder, FrameEncoder};
 
 use super::error::BatchError;
 
-/// The limit for every payload. It allows the largest batch with the default `max.message.bytes`, at the best ratio
-/// that real records reach.
+/// The decompressed size that is always allowed. It covers the largest batch under the default `max.message.bytes`, at
+/// the best compression ratio of realistic records.
 const PLAIN_BYTES: usize = 128 << 20;
-/// The limit per compressed byte, for larger batches.
+/// The maximum compression ratio, for batches that need more than that.
 const PLAIN_PER_PACKED: usize = 128;
-/// `ZstdCompression.DEFAULT_LEVEL`, which is zstd's own.
+/// `ZstdCompression.DEFAULT_LEVEL`, which is also zstd's default.
 const ZSTD_LEVEL: i32 = 3;
 /// The header of `SnappyOutputStream`: magic, version 1, compatible version 1.
 const XERIAL_HEADER: &[u8; 16] = b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01";
@@ -50,7 +50,7 @@ impl Compression {
         Compression::Zstd,
     ];
 
-    /// Returns the number in the attributes of a batch.
+    /// Returns the codec's id in a batch's attributes.
     pub fn id(self) -> i16 {
         self as i16
     }
@@ -83,7 +83,7 @@ impl Compression {
                 encoder.write_all(&plain).and_then(|()| encoder.finish().map(drop))
             }
             Compression::Snappy => pack_snappy(&plain, out),
-            // Its blocks are independent by default, and Java's reader supports no others.
+            // The encoder's blocks are independent by default, which Java's reader requires.
             Compression::Lz4 => {
                 let mut encoder = FrameEncoder::new(out.writer());
                 encoder.write_all(&plain).and_then(|()| Ok(encoder.finish().map(drop)?))
@@ -93,7 +93,8 @@ impl Compression {
         packed.expect("compressing from memory into memory has nothing to fail on");
     }
 
-    /// Decompresses `packed`, unless that gives more than `most` bytes. Without compression the result shares its memory.
+    /// Decompresses `packed`. Fails if the result exceeds `most` bytes. An uncompressed payload is returned without a
+    /// copy.
     pub(super) fn decompress(self, packed: Bytes, most: usize) -> Result<Bytes, BatchError> {
         let plain = match self {
             Compression::None if packed.len() > most => return Err(BatchError::TooLarge { most }),
@@ -111,7 +112,7 @@ impl Compression {
     }
 }
 
-/// Returns the most bytes to which a payload may decompress.
+/// Returns the limit on the decompressed size of a payload of `packed` bytes.
 pub(super) fn most_bytes(packed: usize) -> usize {
     PLAIN_BYTES.max(PLAIN_PER_PACKED.saturating_mul(packed))
 }
@@ -126,7 +127,7 @@ fn read_within(decoder: impl Read, most: usize) -> io::Result<Vec<u8>> {
     if plain.len() > most { Err(too_large()) } else { Ok(plain) }
 }
 
-/// Writes a header and then blocks, as Java does; each block begins with its compressed length.
+/// Writes the Xerial framing that Java uses: a header, then blocks prefixed with their compressed length.
 fn pack_snappy(plain: &[u8], out: &mut BytesMut) -> io::Result<()> {
     out.put_slice(XERIAL_HEADER);
     for block in plain.chunks(XERIAL_BLOCK) {
@@ -137,8 +138,7 @@ fn pack_snappy(plain: &[u8], out: &mut BytesMut) -> io::Result<()> {
     Ok(())
 }
 
-/// Decompresses a header with blocks, as Java writes them, or a single block. Each block contains its uncompressed
-/// length.
+/// Decompresses either the Xerial framing or a single raw block. Each block declares its uncompressed length.
 fn unpack_snappy(mut packed: Bytes, most: usize) -> io::Result<Vec<u8>> {
     let mut plain = Vec::new();
     if packed.len() < XERIAL_HEADER.len() || !packed.starts_with(XERIAL_MAGIC) {
@@ -155,7 +155,7 @@ fn unpack_snappy(mut packed: Bytes, most: usize) -> io::Result<Vec<u8>> {
     Ok(plain)
 }
 
-/// Adds the content of a block to `plain`, which may have `most` bytes.
+/// Decompresses a block onto the end of `plain`, which must not grow beyond `most` bytes.
 fn unpack_snappy_block(block: &[u8], most: usize, plain: &mut Vec<u8>) -> io::Result<()> {
     let start = plain.len();
     let length = snap::raw::decompress_len(block)?;

@@ -1,6 +1,6 @@
-//! The errors of reading a batch.
+//! Errors in decoding a batch.
 
-/// The reason why bytes are not a valid batch.
+/// Why bytes are not a valid batch.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum BatchError {

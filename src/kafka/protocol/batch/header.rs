@@ -1,18 +1,19 @@
-//! The header of a batch: parsing it, checking it, and the fields that a leader sets.
+//! The batch header: parsing, checksum validation, and in-place updates of the fields that a leader sets.
 
 use bytes::{Buf, BufMut, Bytes};
 use retrial_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 use super::{compression::Compression, error::BatchError};
 
-/// Bytes from the base offset to the record count, inclusive.
+/// The size of a batch header in bytes, from the base offset through the record count.
 pub const HEADER_LEN: usize = 61;
-/// Bytes of base offset and length, which the length field does not count.
+/// The size of the base offset and length fields, which the length excludes.
 const LOG_OVERHEAD: usize = 12;
 const LEADER_EPOCH_AT: usize = 12;
 const MAGIC_AT: usize = 16;
 const CRC_AT: usize = 17;
-/// The checksum covers the batch from here on, so a leader can set base offset and leader epoch without a new checksum.
+/// The checksum covers the batch from here on, so a leader can set the base offset and leader epoch without recomputing
+/// it.
 const ATTRIBUTES_AT: usize = 21;
 const MAX_TIMESTAMP_AT: usize = 35;
 pub(super) const PRODUCER_ID_AT: usize = 43;
@@ -20,10 +21,10 @@ pub(super) const PRODUCER_ID_AT: usize = 43;
 const LOG_APPEND_TIME: i16 = 1 << 3;
 const TRANSACTIONAL: i16 = 1 << 4;
 const CONTROL: i16 = 1 << 5;
-/// KIP-534: the base timestamp is the time from which on tombstones may be removed.
+/// KIP-534: the base timestamp holds the time after which tombstones may be removed.
 const DELETE_HORIZON: i16 = 1 << 6;
 
-/// Whose clock a batch's timestamps are from: the producer's or the leader's.
+/// Whether a batch's timestamps were set by the producer or by the leader (`message.timestamp.type`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TimestampType {
     /// Records have the producer's time.
@@ -89,13 +90,13 @@ impl Attributes {
 #[allow(missing_docs)]
 pub struct BatchHeader {
     pub base_offset: Offset,
-    /// Bytes after this field; see [`BatchHeader::size`].
+    /// The number of bytes after this field; see [`BatchHeader::size`].
     pub length: i32,
     pub leader_epoch: LeaderEpoch,
     pub crc: u32,
     pub attributes: Attributes,
     pub last_offset_delta: i32,
-    /// The timestamp of the first record, or the delete horizon; records store their difference to it.
+    /// The timestamp of the first record, or the delete horizon. Records store their timestamps as deltas from it.
     pub base_timestamp: Timestamp,
     pub max_timestamp: Timestamp,
     pub producer_id: ProducerId,
@@ -105,7 +106,8 @@ pub struct BatchHeader {
 }
 
 impl BatchHeader {
-    /// Parses the header at the start of `bytes`, which may end before the batch does.
+    /// Parses the header at the start of `bytes`, which need not hold the whole batch. Fails if the header is
+    /// incomplete, its magic is not 2 or its length is too small. Does not verify the checksum.
     pub fn parse(bytes: &[u8]) -> Result<Self, BatchError> {
         let Some(mut head) = bytes.get(..HEADER_LEN) else {
             return Err(BatchError::Incomplete { have: bytes.len(), need: HEADER_LEN });
@@ -153,7 +155,7 @@ impl BatchHeader {
         batch.put_i32(self.record_count);
     }
 
-    /// Returns the size of the whole batch, header included.
+    /// Returns the size of the whole batch in bytes, including the header.
     pub fn size(&self) -> usize {
         LOG_OVERHEAD + self.length as usize
     }
@@ -177,7 +179,8 @@ impl BatchHeader {
         }
     }
 
-    /// Returns the time from which on compaction may remove the batch's tombstones. The first compaction sets it.
+    /// Returns the time after which compaction may remove the batch's tombstones; the first compaction sets it
+    /// (KIP-534).
     pub fn delete_horizon(&self) -> Option<Timestamp> {
         self.attributes.has_delete_horizon().then_some(self.base_timestamp)
     }
@@ -188,7 +191,7 @@ impl BatchHeader {
     }
 }
 
-/// Checks the checksum of the batch at the start of `bytes`.
+/// Verifies the CRC-32C of the batch at the start of `bytes`. Fails on a mismatch or if the batch is incomplete.
 pub fn check_crc(header: &BatchHeader, bytes: &[u8]) -> Result<(), BatchError> {
     let size = header.size();
     let body = bytes
@@ -215,7 +218,7 @@ pub fn assign(batch: &mut [u8], base_offset: Offset, leader_epoch: LeaderEpoch) 
     batch[LEADER_EPOCH_AT..MAGIC_AT].copy_from_slice(&leader_epoch.0.to_be_bytes());
 }
 
-/// Sets the largest timestamp of exactly one batch, unless it is there already.
+/// Sets the maximum timestamp and updates the checksum. `batch` must hold exactly one batch.
 pub fn set_max_timestamp(batch: &mut [u8], largest: Timestamp) {
     let field = &mut batch[MAX_TIMESTAMP_AT..MAX_TIMESTAMP_AT + 8];
     if *field != largest.0.to_be_bytes() {
@@ -224,7 +227,8 @@ pub fn set_max_timestamp(batch: &mut [u8], largest: Timestamp) {
     }
 }
 
-/// Sets the append time of exactly one batch, for `message.timestamp.type=LogAppendTime`.
+/// Stamps a batch for `message.timestamp.type=LogAppendTime` and updates the checksum. `batch` must hold exactly one
+/// batch.
 pub fn set_log_append_time(batch: &mut [u8], now: Timestamp) {
     let attributes = i16::from_be_bytes([batch[ATTRIBUTES_AT], batch[ATTRIBUTES_AT + 1]]);
     batch[ATTRIBUTES_AT..ATTRIBUTES_AT + 2]
@@ -255,17 +259,17 @@ impl Batch {
     }
 }
 
-/// An iterator over the batches of a buffer, without copies.
+/// A zero-copy iterator over the batches in a buffer.
 ///
-/// An incomplete batch ends it without an error, because a fetch may end inside a batch. A leader also ignores an
-/// incomplete batch at the end of a produce request (`ByteBufferLogInputStream`). An error ends it too.
+/// A trailing partial batch ends the iteration without an error, because a Fetch response can end mid-batch. A leader
+/// ignores one in a Produce request too (`ByteBufferLogInputStream`). Iteration also ends after an error.
 #[derive(Clone, Debug)]
 pub struct Batches {
     rest: Bytes,
 }
 
 impl Batches {
-    /// Begins at the first byte, where a batch must begin.
+    /// `bytes` must start at a batch boundary.
     pub fn new(bytes: Bytes) -> Self {
         Batches { rest: bytes }
     }
@@ -300,7 +304,7 @@ impl Iterator for Batches {
 pub fn starts_with_partial(bytes: &[u8]) -> bool {
     let Some(mut length) = bytes.get(8..LOG_OVERHEAD) else { return true };
     let length = length.get_i32();
-    // With an invalid length the whole header is needed, to find out what is wrong.
+    // If the length is invalid, require a whole header so that `parse` can report the error.
     match usize::try_from(length) {
         Ok(length) if length >= HEADER_LEN - LOG_OVERHEAD => bytes.len() < LOG_OVERHEAD + length,
         _ => bytes.len() < HEADER_LEN,

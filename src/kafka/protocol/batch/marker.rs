@@ -21,7 +21,7 @@ const COMMIT: i16 = 1;
 pub struct EndTransactionMarker {
     /// Commit or abort.
     pub result: TransactionResult,
-    /// The leader epoch of the partition of `__transaction_state` whose leader decided this.
+    /// The leader epoch of the coordinator's `__transaction_state` partition, which fences earlier coordinators.
     pub coordinator_epoch: i32,
 }
 

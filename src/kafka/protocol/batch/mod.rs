@@ -5,7 +5,7 @@
 //! and the coordinators read them with [`Batch::records`].
 //!
 //! This module does not use the records of `kafka-protocol`, because its record type copies every payload and allocates
-//! a map per record. Formats before version 2 do not exist here, as in Kafka 4.
+//! a map per record. Formats before version 2 are not supported, as in Kafka 4.
 
 mod builder;
 mod compression;

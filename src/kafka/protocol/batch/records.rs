@@ -11,7 +11,7 @@ use super::{
     varint,
 };
 
-/// A header that an application gives to a record.
+/// An application-defined record header (KIP-82).
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct RecordHeader {
@@ -43,12 +43,13 @@ pub struct Records {
 }
 
 impl Batch {
-    /// Decompresses the records. Check the checksum first unless the bytes are trusted.
+    /// Decompresses the payload and returns an iterator over its records. Verify the checksum first unless the bytes
+    /// are trusted. Fails if the codec is unknown or the payload is corrupt or too large.
     pub fn records(&self) -> Result<Records, BatchError> {
         self.records_within(most_bytes(self.bytes.len() - HEADER_LEN))
     }
 
-    /// Decompresses the records, unless they have more than `most` bytes ([`BatchError::TooLarge`]).
+    /// Like [`Self::records`], but fails with [`BatchError::TooLarge`] if the records exceed `most` bytes.
     pub fn records_within(&self, most: usize) -> Result<Records, BatchError> {
         let codec = self.header.attributes.compression()?;
         let payload = codec.decompress(self.bytes.slice(HEADER_LEN..), most)?;
@@ -82,7 +83,7 @@ impl Iterator for Records {
         let index = self.index;
         self.index += 1;
         let mut record = self.parse();
-        // Kafka refuses a batch with bytes after its last record (`ensureNoneRemaining`).
+        // Kafka rejects a batch with bytes after its last record (`ensureNoneRemaining`).
         if self.index == self.header.record_count && self.position < self.payload.len() {
             record = record.and(Err("bytes remain after the last record"));
         }
@@ -143,7 +144,7 @@ impl Fields<'_> {
         varint::take(&mut self.rest).ok_or(missing)
     }
 
-    /// Returns a field that follows its length; `None` for a negative length.
+    /// Reads a length-prefixed field; `None` for a negative length.
     fn slice(&mut self, missing: &'static str) -> Result<Option<Bytes>, &'static str> {
         let Ok(length) = usize::try_from(self.int(missing)?) else { return Ok(None) };
         let field = self.rest.get(..length).ok_or(missing)?;

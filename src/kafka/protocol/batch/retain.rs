@@ -1,7 +1,7 @@
-//! Batches after compaction: some of their records remain, or none.
+//! Rewrites batches for compaction, keeping some of their records or none.
 //!
-//! The records keep their offsets. The batch keeps its first and last offset, its producer and its sequences, so that
-//! the rest of the log stays valid (`MemoryRecords.filterTo`).
+//! Records keep their offsets. The batch keeps its offset range, producer and sequence numbers, so that the producer
+//! state derived from the log stays valid (`MemoryRecords.filterTo`).
 
 use bytes::{Bytes, BytesMut};
 use retrial_types::Timestamp;
@@ -15,8 +15,8 @@ use super::{
     varint,
 };
 
-/// Returns the batch with only `records`, under its own compression. `horizon` sets the delete horizon; without it the
-/// batch keeps the one it has.
+/// Returns the batch with only `records`, compressed with the same codec. `horizon` sets the delete horizon; without it
+/// the batch keeps the one it has.
 ///
 /// # Panics
 /// If `records` is empty: see [`retain_none`].

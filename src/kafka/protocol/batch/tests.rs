@@ -1,4 +1,4 @@
-//! Batches compared with `kafka-protocol`'s own decoder and encoder, and tested with garbage.
+//! Compares batches with `kafka-protocol`'s decoder and encoder, and fuzzes the parser.
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::{protocol::StrBytes, records as reference};

@@ -22,7 +22,7 @@ pub(super) fn put(out: &mut BytesMut, value: i64) {
     out.put_u8(rest as u8);
 }
 
-/// Removes a value from the front of `bytes`; `None` if it does not end within them or within 64 bits.
+/// Decodes a value from the front of `bytes`; `None` if it is truncated or longer than ten bytes.
 pub(super) fn take(bytes: &mut &[u8]) -> Option<i64> {
     let mut raw = 0_u64;
     for (index, &byte) in bytes.iter().enumerate().take(10) {
