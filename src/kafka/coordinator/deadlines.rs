@@ -1,8 +1,8 @@
-//! All deadlines of one coordinator in one queue.
+//! A timer queue for all deadlines of one coordinator.
 //!
-//! Moving a deadline to a later time does not change the queue. When its old time comes, it is queued again. So a
-//! heartbeat, which extends a session, is cheap. In return a wake-up may find nothing to do, at most once per session
-//! timeout and member.
+//! Postponing a deadline does not touch the queue: the entry is requeued when its old time arrives. This makes a
+//! heartbeat, which extends a session, cheap. The cost is a spurious wake-up, at most once per member and session
+//! timeout.
 
 use std::collections::BTreeSet;
 
@@ -46,7 +46,7 @@ impl<K: Ord + Clone> Deadlines<K> {
         self.times.contains_key(key)
     }
 
-    /// Keeps a deadline that has passed, for an owner that can handle it only later.
+    /// Marks an expired deadline as parked, for an owner that cannot handle it yet.
     pub(crate) fn park(&mut self, key: K) {
         self.set(key, Instant::FAR_FUTURE);
     }

@@ -8,7 +8,7 @@ use retrial_protocol::unsigned_varint;
 
 use crate::prelude::*;
 
-/// The length of a null text or array.
+/// The encoded length of a null string or array.
 const NULL: i64 = -1;
 
 /// A record ready to append; without a value it is a tombstone.
@@ -42,9 +42,9 @@ pub(crate) struct Schema {
     pub flexible: i16,
 }
 
-/// True if a text fits into a record. Kafka refuses longer texts when it reads the request.
+/// True if a string is short enough to be stored in a record. Kafka rejects longer ones when it parses the request.
 pub(crate) fn fits_record(text: &str) -> bool {
-    // Member ids are names with a UUID behind them.
+    // Leave room for the UUID that is appended to form a member id.
     text.len() <= i16::MAX as usize - 40
 }
 
@@ -113,7 +113,7 @@ impl Writer {
         }
     }
 
-    /// Begins a struct that may be missing within a tagged field.
+    /// Writes whether a nullable struct in a tagged field is present.
     pub(crate) fn presence(&mut self, is_present: bool) {
         self.varint(usize::from(is_present));
     }
@@ -243,7 +243,7 @@ impl Reader {
         (0..count).map(|_| self.i32()).collect::<Result<_, _>>().map(Some)
     }
 
-    /// Returns false if a struct is missing within a tagged field.
+    /// Reads whether a nullable struct in a tagged field is present.
     pub(crate) fn presence(&mut self) -> Result<bool, RecordError> {
         Ok(self.varint()? != 0)
     }

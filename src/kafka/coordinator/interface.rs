@@ -1,7 +1,7 @@
-//! The interface between a coordinator and the broker around it.
+//! The interface between a coordinator and its broker.
 //!
-//! A coordinator keeps its state in one partition of an internal topic. The broker gives it inputs with the time, and
-//! performs its effects in order. A coordinator never waits.
+//! A coordinator stores its state in one partition of an internal topic. The broker passes it inputs with the current
+//! time, and performs its effects in order. A coordinator never blocks.
 
 use retrial_env::WallTime;
 
@@ -12,7 +12,7 @@ use crate::prelude::*;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct RequestToken(pub u64);
 
-/// Identifies an append until `handle_append_done`. The coordinator chooses rising numbers.
+/// Identifies an append until `handle_append_done`. The coordinator issues them in increasing order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct AppendToken(pub u64);
 
@@ -39,7 +39,7 @@ pub struct Caller {
     pub api_version: i16,
 }
 
-/// One request. Exactly one [`Effect::Reply`] with its token follows, at once or later.
+/// One request. Exactly one [`Effect::Reply`] with its token follows, from this call or a later one.
 #[derive(Clone, Debug)]
 #[allow(missing_docs)]
 pub struct Request<R> {
@@ -53,12 +53,12 @@ pub struct Request<R> {
 #[allow(missing_docs)]
 pub enum Content {
     Records(Vec<Record>),
-    /// They count once a marker commits the producer's transaction.
+    /// Transactional records, which take effect once a marker commits the producer's transaction.
     OfTransaction(ProducerIdAndEpoch, Vec<Record>),
     EndOfTransaction(ProducerIdAndEpoch, EndTransactionMarker),
 }
 
-/// An action for the broker. `R` are answers, `T` is what else this coordinator may ask for.
+/// An action for the broker. `R` is the coordinator's response type, and `T` its type of other tasks.
 #[derive(Clone, Debug)]
 #[allow(missing_docs)]
 pub enum Effect<R, T> {
@@ -78,7 +78,7 @@ pub enum Effect<R, T> {
 
 /// A coordinator as the broker drives it. Requests are methods of the coordinators themselves.
 pub trait Coordinator: Send + Sized + 'static {
-    /// The answers to all of its requests.
+    /// The response type for all of its requests.
     type Response: Send + 'static;
     /// Other work that it gives to the broker, such as markers to send.
     type Task: Send + 'static;
@@ -96,20 +96,20 @@ pub trait Coordinator: Send + Sized + 'static {
     /// Applies the marker that ends a producer's transaction in the partition.
     fn replay_marker(&mut self, now: Now, producer: ProducerIdAndEpoch, result: TransactionResult);
 
-    /// Ends the loading. `epoch` is the leader epoch in which this broker leads the partition.
+    /// Completes loading. `epoch` is the leader epoch in which this broker leads the partition.
     fn loaded(&mut self, now: Now, epoch: LeaderEpoch, effects: &mut Effects<Self>);
 
-    /// Ends the coordinator, because this broker does not lead the partition any more. Answers all waiting requests.
+    /// Shuts the coordinator down because this broker no longer leads the partition. All pending requests get an error.
     fn resign(self, effects: &mut Effects<Self>);
 
     /// Returns when to call [`Self::handle_deadline`]: the earliest deadline, or sometimes an earlier time.
     fn next_deadline(&self) -> Instant;
 
-    /// Performs everything that is due; safe at any time.
+    /// Fires any timers that are due. Safe to call at any time.
     fn handle_deadline(&mut self, now: Now, effects: &mut Effects<Self>);
 
-    /// Handles the end of an append. After an error none of its records is or will be in the log. `result` has the
-    /// log's own error.
+    /// Handles the completion of an append. An error is the log's own, and means that none of the records is or ever
+    /// will be in the log.
     fn handle_append_done(
         &mut self,
         now: Now,

@@ -1,8 +1,18 @@
-//! Coordinators: state machines that store their state in an internal topic.
+//! Kafka's coordinators, as sans-io state machines that store their state in an internal topic.
 //!
-//! [`group`] is the classic group coordinator; [`records`] is the format of its records in `__consumer_offsets`.
-//! [`transaction`] is the transaction coordinator, and [`share`] has the state of share groups.
-//! [`Coordinator`] is what the broker sees of any of them.
+//! The broker drives each of them through the [`Coordinator`] trait: it passes in requests and the time, and performs
+//! the returned [`Effect`]s. The broker code that does this I/O is called the shell.
+//!
+//! | module | contents |
+//! |---|---|
+//! | [`group`] | the group coordinator: classic, consumer (KIP-848) and share groups, and committed offsets |
+//! | [`records`] | the record formats of `__consumer_offsets` |
+//! | [`transaction`] | the transaction coordinator, and the records of `__transaction_state` |
+//! | [`share`] | share partitions and the share coordinator (KIP-932) |
+//! | `interface` | [`Coordinator`], with its inputs and effects |
+//! | `deadlines` | the timer queue |
+//! | `fields` | the binary encoding shared by all record formats |
+//! | `topics` | the names of the internal topics |
 
 mod deadlines;
 mod fields;

@@ -1,4 +1,4 @@
-//! The names of other crates that many files of this one need, and all of Kafka's requests and responses.
+//! Imports shared by most modules of this crate, including all of Kafka's request and response types.
 
 pub(crate) use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

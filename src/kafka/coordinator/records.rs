@@ -1,8 +1,8 @@
 //! Records of `__consumer_offsets`, in Kafka's binary format.
 //!
 //! A key begins with its version, which determines the record's type: 0 and 1 are offsets, 2 is a classic group, and
-//! [`consumer`] has those of groups of the new protocol. A value begins with its own version. A record without a value deletes the key. The schemas are Kafka's
-//! `group-coordinator/src/main/resources/common/message/*.json`.
+//! [`consumer`] has the records of consumer groups (KIP-848). A value begins with its own version. A record without a
+//! value deletes the key. The schemas are Kafka's `group-coordinator/src/main/resources/common/message/*.json`.
 
 pub mod consumer;
 pub(crate) mod share;
@@ -42,7 +42,7 @@ pub enum GroupRecord {
         group: GroupId,
         value: Option<GroupValue>,
     },
-    /// A change of a group of the new protocol.
+    /// A change of a consumer group.
     Consumer {
         group: GroupId,
         record: ConsumerRecord,
@@ -61,7 +61,7 @@ pub struct OffsetValue {
     pub leader_epoch: Option<LeaderEpoch>,
     pub metadata: StrBytes,
     pub committed_at: Timestamp,
-    /// Set only by old clients, which asked for their own retention.
+    /// Set only by old clients that requested their own retention time.
     pub expires_at: Option<Timestamp>,
 }
 
@@ -78,7 +78,7 @@ pub struct GroupValue {
     pub members: Vec<MemberValue>,
 }
 
-/// A member of a classic group, as the group's record has it.
+/// A member of a classic group, as stored in the group's record.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct MemberValue {

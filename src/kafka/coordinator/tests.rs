@@ -1,7 +1,7 @@
-//! The broker around a coordinator of any kind, for scripts.
+//! A script driver that plays the broker's part for any kind of coordinator.
 //!
-//! The effects are `<-` a reply, `+` a record appended, `*` an event, and `!` a task for the broker. Appends are committed
-//! at once. After `hold` they wait for `done` or `fail ERROR`, until `flow`.
+//! In transcripts, `<-` is a reply, `+` an appended record, `*` an event, and `!` a task for the broker. Appends are
+//! committed immediately. After `hold`, and until `flow`, each waits for `done` or `fail ERROR`.
 
 use std::collections::VecDeque;
 
@@ -19,12 +19,12 @@ use crate::{
 /// The method of a coordinator that takes an input.
 pub(crate) type Handler<C, I> = fn(&mut C, Now, I, &mut Effects<C>);
 
-/// The clients of one kind of coordinator, and its words in scripts.
+/// The clients and script commands of one kind of coordinator.
 pub(crate) trait Kind: Sized {
     type Coordinator: Coordinator;
 
     fn coordinator(&self) -> Self::Coordinator;
-    /// Updates a client's state from an answer, and returns the answer's text.
+    /// Updates a client's state from a response, and formats the response.
     fn answered(
         &mut self,
         who: &str,
@@ -33,7 +33,7 @@ pub(crate) trait Kind: Sized {
     fn appended(content: &Content) -> Vec<String>;
     fn observed(event: &Event) -> String;
     fn ordered(&mut self, task: <Self::Coordinator as Coordinator>::Task) -> String;
-    /// Plays an input that only this kind has.
+    /// Executes an input that is specific to this kind.
     fn play(driver: &mut Driver<Self>, input: &Input<'_>);
 }
 
@@ -164,7 +164,7 @@ impl<K: Kind> Driver<K> {
         });
     }
 
-    /// Replaces the coordinator by one that has read the log, and does not know yet that it is loaded.
+    /// Replaces the coordinator with one that has replayed the log, without calling `loaded`.
     pub fn reload(&mut self) {
         self.coordinator = self.kind.coordinator();
         self.held.clear();
@@ -178,7 +178,7 @@ pub(crate) fn at(instant: Instant) -> Now {
     Now { instant, wall: WallTime(i64::try_from(instant.as_nanos() / 1_000_000).unwrap()) }
 }
 
-/// Reads `t-0`.
+/// Parses `t-0`.
 pub(crate) fn partition(name: &str) -> TopicPartition {
     TopicPartition::try_from(name.to_owned()).unwrap()
 }

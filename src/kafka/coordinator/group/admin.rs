@@ -1,4 +1,4 @@
-//! Administrators' requests: list, describe and delete groups, and delete offsets.
+//! Admin requests: list, describe and delete groups, and delete offsets.
 
 use kafka_protocol::messages::{
     GroupId as WireGroupId,
@@ -37,7 +37,7 @@ impl GroupCoordinator {
         groups.chain(consumer_groups).chain(self.list_share_groups()).collect()
     }
 
-    /// Describes a group of the new protocol. An unknown one is an error.
+    /// Describes a consumer group (KIP-848). An unknown group gets GROUP_ID_NOT_FOUND.
     pub fn describe_consumer_group(&self, group: &str) -> DescribedConsumerGroup {
         if let Some(group) = self.consumer_groups.get(group) {
             let default = self.config.consumer.default_assignor();
@@ -54,7 +54,7 @@ impl GroupCoordinator {
             .with_error_message(Some(text(&message)))
     }
 
-    /// Describes a group; an unknown one is dead.
+    /// Describes a classic group. An unknown group is reported as `Dead`.
     pub fn describe(&self, group: &str) -> DescribedGroup {
         let described = DescribedGroup::default().with_group_id(text(group).into());
         let Some(group) = self.groups.get(group) else {
@@ -102,7 +102,7 @@ impl GroupCoordinator {
             let error = match self.check_deletion(name.as_str()) {
                 Err(error) => Some(error),
                 Ok(id) => {
-                    // Offsets of unfinished commits come before the tombstones in the log.
+                    // Commits in flight precede the tombstones in the log, so their offsets need tombstones too.
                     let mut partitions = self.offsets.partitions(id.as_str());
                     partitions.extend(self.writes.committing(id.as_str()).cloned());
                     offsets.extend(partitions.into_iter().map(|partition| (id.clone(), partition)));
@@ -124,7 +124,7 @@ impl GroupCoordinator {
             (None, Some(group)) => group.members.is_empty(),
             (None, None) => return Err(ResponseError::GroupIdNotFound),
         };
-        // A change under way can bring members.
+        // A change in flight may add members.
         if is_empty && !self.changes.contains(name) {
             Ok(GroupId::from(name))
         } else {
@@ -132,7 +132,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Deletes the group's offsets of topics without a subscribed member.
+    /// Handles OffsetDelete: deletes the group's offsets for topics to which no member is subscribed.
     pub fn handle_offset_delete(
         &mut self,
         now: Now,
@@ -177,7 +177,7 @@ impl GroupCoordinator {
         self.remove_and_answer(now, request.token, Vec::new(), offsets, answer, effects);
     }
 
-    /// True if members of the group read the topic.
+    /// True if any member of the group is subscribed to the topic.
     fn is_read(&self, group: &str, topic: &str) -> bool {
         let classic = self.groups.get(group).is_some_and(|group| group.is_subscribed_to(topic));
         let consumer = self.consumer_groups.get(group);

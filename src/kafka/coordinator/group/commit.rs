@@ -22,7 +22,7 @@ use crate::{
     records::{OffsetValue, Record},
 };
 
-/// From these versions of OffsetCommit and TxnOffsetCommit on the error for a member of an unknown group is
+/// The first versions of OffsetCommit and TxnOffsetCommit in which a member of an unknown group gets
 /// GROUP_ID_NOT_FOUND.
 const KNOWS_GROUP_ID_NOT_FOUND: (i16, i16) = (9, 6);
 /// `OffsetCommitRequest.DEFAULT_RETENTION_TIME`: the broker's retention applies.
@@ -112,7 +112,8 @@ impl GroupCoordinator {
         {
             return Err(ResponseError::InvalidRequest);
         }
-        // The commit comes behind a change under way in the log, so a member that is being removed cannot commit.
+        // The commit will follow any in-flight change in the log, so validate against the changed group: a member that
+        // is being removed cannot commit.
         let known = self.consumer_groups.get(body.group_id.as_str());
         if let Some(group) =
             known.map(|known| self.writes.changing(&body.group_id).unwrap_or(known))
@@ -152,7 +153,7 @@ impl GroupCoordinator {
         Ok(())
     }
 
-    /// Checks a commit to a group of the new protocol. Old producers know only the error of the classic one.
+    /// Validates a commit to a consumer group. Old producers understand only the classic protocol's error code.
     fn check_member_epoch(
         &self,
         group: &ConsumerGroup,
@@ -214,21 +215,22 @@ impl GroupCoordinator {
         (response, offsets)
     }
 
-    /// True if the metadata is too long. Java counts UTF-16 units, and no text has more of them than bytes.
+    /// True if the metadata is too long. Java counts UTF-16 units, and a string never has more of them than UTF-8
+    /// bytes.
     fn is_too_large(&self, partition: &OffsetCommitRequestPartition) -> bool {
         let Some(metadata) = partition.committed_metadata.as_deref() else { return false };
         let max = self.config.offset_metadata_max_bytes;
         (metadata.len() > max && metadata.encode_utf16().count() > max) || !fits_record(metadata)
     }
 
-    /// Returns the machine that commits.
+    /// Returns the host name of the committing client.
     fn committer(&self, request: &Request<OffsetCommitRequest>) -> Arc<str> {
         let group = self.groups.get(request.body.group_id.as_str());
         let member = group.and_then(|group| group.members.get(request.body.member_id.as_str()));
         member.map_or_else(|| machine(&request.caller.client_host), Member::client)
     }
 
-    /// Appends records that concern no group or several, as `Turn::append` does for one.
+    /// Appends records that are not tied to a single classic group; compare `Turn::append`.
     pub(super) fn append(
         &mut self,
         now: Now,
@@ -244,7 +246,7 @@ impl GroupCoordinator {
         effects.push(Effect::Append { append, content });
     }
 
-    /// Answers after the appends under way.
+    /// Responds once the appends in flight have completed.
     pub(super) fn answer_in_order(&mut self, deferred: Deferred, effects: &mut Vec<Effect>) {
         match self.writes.last_mut() {
             Some(pending) => pending.replies.push(deferred),
@@ -256,7 +258,7 @@ impl GroupCoordinator {
     }
 }
 
-/// Returns the answer to the request that was sent: a producer sends TxnOffsetCommit.
+/// Wraps the response for the API that was used: TxnOffsetCommit if there is a producer, otherwise OffsetCommit.
 fn commit_response(
     response: OffsetCommitResponse,
     producer: Option<ProducerIdAndEpoch>,
@@ -267,7 +269,7 @@ fn commit_response(
     }
 }
 
-/// Returns the answer without errors.
+/// Returns a response that reports success for every partition.
 fn all(request: &OffsetCommitRequest) -> OffsetCommitResponse {
     let topics = request.topics.iter().map(|topic| {
         let partitions = topic.partitions.iter().map(|partition| {

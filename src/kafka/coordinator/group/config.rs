@@ -24,15 +24,15 @@ pub struct GroupConfig {
     pub offsets_retention: Duration,
     /// `offsets.retention.check.interval.ms`
     pub retention_check_interval: Duration,
-    /// For groups of the new protocol (KIP-848).
+    /// For consumer groups (KIP-848).
     pub consumer: ConsumerGroupConfig,
     /// For share groups (KIP-932).
     pub share: ShareConfig,
-    /// The behaviour of an earlier release, if a plan asks for it.
+    /// Switches for historical bugs.
     pub policy: GroupPolicy,
 }
 
-/// The settings of groups of the new protocol.
+/// The settings of consumer groups (KIP-848).
 #[derive(Clone, PartialEq, Debug)]
 pub struct ConsumerGroupConfig {
     /// `group.consumer.assignors`; the first is the default.

@@ -1,4 +1,4 @@
-//! The state of one coordinator, its deadlines and its finished appends.
+//! The group coordinator's state, and its handling of deadlines and completed appends.
 
 use std::convert::Infallible;
 
@@ -24,11 +24,10 @@ use crate::{
 
 /// The groups and offsets of one partition of `__consumer_offsets`.
 ///
-/// [`GroupCoordinator::new`] creates it, and `replay` fills it with the partition's records in order. It is ready after
-/// `loaded`. Before that the shell answers requests with COORDINATOR_LOAD_IN_PROGRESS (heartbeats without an error, as
-/// Kafka does).
+/// Create it with [`GroupCoordinator::new`], `replay` the partition's records in order, and call `loaded`. Until then
+/// the shell responds with COORDINATOR_LOAD_IN_PROGRESS (except to heartbeats, which get no error, as in Kafka).
 ///
-/// - Each member has a session that will end, unless it waits for an answer of the coordinator.
+/// Invariant: every member has a session deadline, unless it is waiting for a response from the coordinator.
 #[derive(Debug)]
 pub struct GroupCoordinator {
     pub(super) config: GroupConfig,
@@ -36,12 +35,12 @@ pub struct GroupCoordinator {
     pub(super) offsets: Offsets,
     pub(super) deadlines: Deadlines<Deadline>,
     pub(super) writes: Writes,
-    /// The groups of the new protocol. A group is either here or in `groups`.
+    /// The consumer groups (KIP-848). A group is never both here and in `groups`.
     pub(super) consumer_groups: BTreeMap<GroupId, Arc<ConsumerGroup>>,
     pub(super) share_groups: BTreeMap<GroupId, Arc<ShareGroup>>,
     pub(super) changes: Changes,
     pub(super) metadata: Metadata,
-    /// The groups for which the shell looks for topics, each with the time when it began.
+    /// The groups whose regular expressions the shell is resolving, each with the start time.
     pub(super) searches: BTreeMap<GroupId, Instant>,
 }
 
@@ -69,7 +68,7 @@ impl GroupCoordinator {
         effects: &'a mut Vec<Effect>,
     ) -> Option<Turn<'a>> {
         let group = self.groups.get_mut(group)?;
-        // Every input of a group is a turn, so this checks what the last one left.
+        // Every input of a classic group passes through here, so this checks the state that the previous one left.
         group.check_invariants();
         Some(Turn {
             group,
@@ -81,9 +80,9 @@ impl GroupCoordinator {
         })
     }
 
-    /// Checks the sessions of a group after a write or the end of a session.
+    /// Asserts that every member has a session deadline. Called after a write or a session expiry.
     fn check_sessions(&self, id: &GroupId) {
-        // The end of a session may be the next change, or wait for it.
+        // An expired session may be the change in flight, or be queued for it.
         if self.changes.contains(id.as_str()) {
             return;
         }
@@ -102,8 +101,8 @@ impl GroupCoordinator {
         assert!(!endless, "group {id} has a member whose session never ends");
     }
 
-    /// Answers the waiting requests with an error, so that clients retry. Changes of groups are given up. Offsets and
-    /// tombstones still take effect if they are committed later.
+    /// Fails the requests that wait for an append, so that clients retry. Changes of classic groups are abandoned.
+    /// Other writes still take effect if they are committed later.
     fn append_timed_out(&mut self, now: Now, append: AppendToken, effects: &mut Vec<Effect>) {
         let error = ResponseError::CoordinatorNotAvailable;
         let Some(pending) = self.writes.get_mut(append) else { return };
@@ -367,7 +366,7 @@ impl Coordinator for GroupCoordinator {
         result: Result<(), ResponseError>,
         effects: &mut Vec<Effect>,
     ) {
-        // The coordinator already gave up group changes that took too long.
+        // A classic group's write that timed out has already been abandoned.
         let Some(Pending { write, replies }) = self.writes.take(append) else { return };
         self.deadlines.cancel(&Deadline::Append(append));
         let result = result.map_err(client_error);

@@ -1,4 +1,4 @@
-//! Answers and effects of the group coordinator.
+//! Responses and effects of the group coordinator.
 
 use std::convert::Infallible;
 
@@ -10,13 +10,13 @@ use super::consumer::{HeartbeatAnswer, Refusal};
 use super::share::ShareAnswer;
 use crate::{interface, prelude::*};
 
-/// The offsets that a fetch returns.
+/// Which offsets an OffsetFetch returns.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum OffsetsVisible {
     /// Those already committed.
     Committed,
-    /// `require_stable`: it waits for the commits under way and includes them. A partition with an offset in an open
-    /// transaction has the error UNSTABLE_OFFSET_COMMIT.
+    /// `require_stable`: it waits for the commits in flight and includes them. A partition with an offset in an open
+    /// transaction gets the error UNSTABLE_OFFSET_COMMIT.
     Stable,
 }
 
@@ -27,7 +27,7 @@ pub(super) fn observe(group: &GroupId, change: GroupChange) -> Effect {
     Effect::Observe(Event::Group { group: group.0.clone(), change })
 }
 
-/// Answers as Kafka's messages, valid in the request's version.
+/// The response to a request, as a Kafka message that is valid in the request's version.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub enum GroupResponse {
@@ -73,7 +73,7 @@ impl GroupResponse {
         GroupResponse::ConsumerHeartbeat(HeartbeatAnswer { response, unresolved: Vec::new() })
     }
 
-    /// Returns the same answer with an error, because its append failed.
+    /// Turns the response into an error, because its append failed.
     pub(super) fn failed(self, error: ResponseError) -> Self {
         let code = error.code();
         match self {
@@ -97,7 +97,8 @@ impl GroupResponse {
                 GroupResponse::TxnOffsetCommit(response)
             }
             GroupResponse::EndTransaction(_) => GroupResponse::EndTransaction(Err(match error {
-                // The transaction coordinator sends markers to leaders, and knows only their errors.
+                // The transaction coordinator sends markers to partition leaders, and understands only their error
+                // codes.
                 ResponseError::CoordinatorNotAvailable | ResponseError::NotCoordinator => {
                     ResponseError::NotLeaderOrFollower
                 }

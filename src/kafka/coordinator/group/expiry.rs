@@ -25,7 +25,7 @@ fn counts_from(group: &Group) -> CountsFrom {
         // A simple group has only commits, and never had members.
         _ if group.protocol_type.is_none() => CountsFrom::Commit,
         GroupState::Empty => CountsFrom::Empty(group.state_since),
-        // Offsets of topics that the members no longer read may expire.
+        // Offsets of topics to which no member is subscribed may expire.
         GroupState::Stable if group.subscribed_topics.is_some() => CountsFrom::Commit,
         _ => CountsFrom::Never,
     }
@@ -38,7 +38,7 @@ impl GroupCoordinator {
         let mut offsets = Vec::new();
         let mut groups = Vec::new();
         for (id, group) in &self.groups {
-            // An append under way may change the group, so its offsets are checked next time.
+            // An append in flight may change the group, so its offsets are checked next time.
             if self.writes.concern(id.as_str()) {
                 continue;
             }

@@ -17,7 +17,7 @@ use crate::{prelude::*, records::OffsetValue};
 const NO_OFFSET: i64 = -1;
 
 impl GroupCoordinator {
-    /// Handles one group of a request; the shell splits a request and combines the answers. An unknown group has no
+    /// Handles one group of a request; the shell splits a request and combines the responses. An unknown group has no
     /// committed offsets, which is not an error.
     pub fn handle_offset_fetch(
         &mut self,
@@ -100,7 +100,7 @@ impl GroupCoordinator {
     }
 }
 
-/// Returns the answer about one partition; without an offset if `value` is `None`.
+/// Builds the response for one partition. `None` means that it has no committed offset.
 fn partition(number: i32, value: Option<&OffsetValue>) -> OffsetFetchResponsePartitions {
     let response = OffsetFetchResponsePartitions::default().with_partition_index(number);
     match value {

@@ -19,7 +19,7 @@ use crate::records::{GroupValue, MemberValue};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum GroupState {
-    /// Without members; it may have offsets, and clients that must come back with their new member id.
+    /// No members. The group may still have offsets, and pending members that must rejoin with their assigned id.
     Empty,
     /// Waiting for members to join.
     PreparingRebalance,
@@ -45,11 +45,13 @@ impl fmt::Display for GroupState {
 pub(super) enum JoinWait {
     /// Existing members may rejoin until the rebalance timeout; the wait ends early once all have.
     Rejoin,
-    /// The group was empty. It waits for `delay`, and longer while new members join, but at most for `remaining` more.
+    /// The group was empty (`group.initial.rebalance.delay.ms`). It waits for `delay`, and extends the wait by at most
+    /// `remaining` while new members keep joining.
     Initial { delay: Duration, remaining: Duration },
 }
 
-/// One group. Invariants between its turns:
+/// One classic group. Its invariants, which hold between inputs:
+///
 /// - Without members the state is `Empty` or `PreparingRebalance`; with members it is not `Empty`.
 /// - A group with members has one of them as leader; without members there is no leader.
 /// - `static_members` has exactly the members with an instance id.
@@ -76,7 +78,7 @@ pub(super) struct Group {
     /// True if a member joined since the initial wait began or was extended. As in Kafka it outlives its rebalance, and
     /// can extend the next initial wait.
     pub new_member_added: bool,
-    /// Topics that a consumer group reads; `None` if unknown.
+    /// The subscribed topics, for protocol type `consumer`; `None` if unknown.
     pub subscribed_topics: Option<SortedSet<TopicName>>,
 }
 
@@ -104,7 +106,7 @@ impl Group {
         }
     }
 
-    /// Checks the invariants above. Static members are only counted, because heartbeats are checked too.
+    /// Asserts the invariants above. Static members are only counted, because this also runs on every heartbeat.
     pub(super) fn check_invariants(&self) {
         let Group { id, state, members, leader, .. } = self;
         let count = members.len();
@@ -358,7 +360,7 @@ impl Group {
         members.collect()
     }
 
-    /// Returns the machines of the members.
+    /// Returns the hosts of the members.
     pub(super) fn clients(&self) -> Vec<Arc<str>> {
         self.members.values().map(Member::client).collect()
     }
@@ -384,8 +386,8 @@ impl Group {
         Some(topics.into_iter().collect())
     }
 
-    /// True if a member reads the topic. A consumer group with unknown subscriptions counts as subscribed to every
-    /// topic.
+    /// True if a member is subscribed to the topic. A consumer group with unknown subscriptions counts as subscribed to
+    /// every topic.
     pub(super) fn is_subscribed_to(&self, topic: &str) -> bool {
         match &self.subscribed_topics {
             Some(topics) => topics.contains(topic),

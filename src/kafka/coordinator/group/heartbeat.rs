@@ -1,10 +1,10 @@
-//! Heartbeat: it keeps a member's session alive, and tells the member when it must rejoin.
+//! Heartbeat: keeps a member's session alive, and notifies it of a rebalance.
 
 use super::{Effect, GroupCoordinator, GroupResponse, GroupState, Now, Request, consumer::Input};
 use crate::prelude::*;
 
 impl GroupCoordinator {
-    /// Answers Heartbeat, which keeps a member's session alive and tells it of a rebalance.
+    /// Handles Heartbeat. Renews the member's session, and returns REBALANCE_IN_PROGRESS if it must rejoin.
     pub fn handle_heartbeat(
         &mut self,
         now: Now,

@@ -1,4 +1,4 @@
-//! JoinGroup: a client becomes a member, or a member asks for the next generation.
+//! JoinGroup: a client becomes a member, or a member rejoins for the next generation.
 
 use super::{
     Effect, GroupCoordinator, GroupResponse, GroupState, Now, Request, RequestToken,
@@ -18,14 +18,14 @@ use crate::{
 
 /// From this version on a new dynamic member must join again with the id it is given (KIP-394).
 pub(super) const REQUIRES_MEMBER_ID: i16 = 4;
-/// From this version on the answer can tell the leader to skip the assignment.
+/// The first version whose response has the `SkipAssignment` flag (KIP-814).
 const SKIPS_ASSIGNMENT: i16 = 9;
 /// How long a new member may wait in a rebalance, because it cannot send heartbeats yet
 /// (`CLASSIC_GROUP_NEW_MEMBER_JOIN_TIMEOUT_MS`).
 const NEW_MEMBER_JOIN_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 impl GroupCoordinator {
-    /// Handles JoinGroup. `new_member` is random and ends the member id, if a new one is needed.
+    /// Handles JoinGroup. `new_member` is random, and becomes the suffix of the member id if a new one is needed.
     pub fn handle_join_group(
         &mut self,
         now: Now,
@@ -73,16 +73,16 @@ impl GroupCoordinator {
         }
     }
 
-    /// Lets an empty group of the new protocol give way to a classic one.
+    /// Deletes an empty consumer group, so that a classic group can take its name.
     fn give_way(&mut self, now: Now, id: &GroupId, effects: &mut Vec<Effect>) {
         let Some(group) = self.consumer_groups.remove(id) else { return };
         let records = group.tombstones().iter().map(|record| record.encode(id)).collect();
-        // If the log does not get them, the record of the classic group says enough.
+        // A failure of this append is harmless: on replay, the classic group's record replaces the consumer group.
         let write = Write::EmptyGeneration { group: id.clone() };
         self.append(now, write, Content::Records(records), None, effects);
     }
 
-    /// Returns the error of an invalid request, whatever its group.
+    /// Validates a request before it is dispatched to its group, and returns the error, if any.
     fn refusal(&self, request: &Request<JoinGroupRequest>) -> Option<ResponseError> {
         let body = &request.body;
         if self.share_groups.contains_key(body.group_id.as_str()) {
@@ -124,7 +124,7 @@ impl Turn<'_> {
     }
 
     /// True if the group has room. In `PreparingRebalance` only members that wait are counted, so that the last to
-    /// rejoin are refused.
+    /// rejoin are rejected.
     fn has_room_for(&self, member: &str) -> bool {
         let known = self.group.members.get(member);
         match self.group.state {
@@ -183,7 +183,7 @@ impl Turn<'_> {
             GroupState::PreparingRebalance => {
                 self.update_member(request, &id, |id| format!("{id} joined again"));
             }
-            // The member may have missed the answer to its first JoinGroup.
+            // The member may have missed the response to its first JoinGroup.
             GroupState::CompletingRebalance if same => self.tell_current(token, &id),
             GroupState::Stable if same && !leads => self.tell_current(token, &id),
             // The leader may have seen changes that are not in its metadata, such as new partitions.
@@ -302,7 +302,7 @@ impl Turn<'_> {
         }
     }
 
-    /// Moves a static member to its new id, and answers the waiting requests of the old one. Returns the member's
+    /// Moves a static member to its new id, and fences the pending requests of the old one. Returns the member's
     /// previous state.
     fn rename(&mut self, old: &MemberId, new: &MemberId) -> Member {
         let member = self.group.members.get_mut(old).expect("static members are members");
@@ -324,7 +324,8 @@ impl Turn<'_> {
         before
     }
 
-    /// Answers a static member whose new id is durable. If a rebalance began since, the member waits for it.
+    /// Responds to a static member once its new id is durable. If a rebalance has begun since, the member waits for
+    /// that instead.
     pub(super) fn static_rejoin_written(&mut self, rejoin: StaticRejoin) {
         if self.group.state != GroupState::Stable || self.group.generation != rejoin.generation {
             return;

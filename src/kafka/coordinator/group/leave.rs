@@ -13,7 +13,7 @@ use crate::prelude::*;
 const BATCHED: i16 = 3;
 
 impl GroupCoordinator {
-    /// Answers LeaveGroup, for one member or for several.
+    /// Handles LeaveGroup, for one member or a batch of members.
     pub fn handle_leave_group(
         &mut self,
         now: Now,

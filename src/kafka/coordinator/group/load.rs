@@ -1,4 +1,4 @@
-//! Loading of the state from the log, after a start or when a coordinator moves here.
+//! Loads the state from the log, when this broker becomes the coordinator.
 
 use super::{
     Effect, GroupCoordinator, GroupState, Now, consumer::ConsumerGroup, group_state::Group,
@@ -18,7 +18,7 @@ impl GroupCoordinator {
         match record {
             GroupRecord::Offset { group, partition, value: Some(value) } => {
                 self.offsets.put(producer.map(|producer| producer.id), &group, &partition, value);
-                // An offset without a group record makes a simple group, without members.
+                // An offset without a group record creates a simple group, without members.
                 if !self.groups.contains_key(&group) && !self.consumer_groups.contains_key(&group) {
                     self.groups.insert(group.clone(), Group::new(group, now));
                 }
@@ -41,7 +41,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Applies a record of a group of the new protocol. One that deletes something does not make a group.
+    /// Applies a consumer group record. A tombstone never creates a group.
     fn apply_to_consumer_group(&mut self, id: GroupId, record: &ConsumerRecord) {
         if record.is_tombstone() && !self.consumer_groups.contains_key(&id) {
             return;
@@ -52,8 +52,8 @@ impl GroupCoordinator {
         Arc::make_mut(group).apply(record);
     }
 
-    /// Members get a full session timeout. A group larger than `group.max.size` rebalances, so that
-    /// its members can commit before some are removed.
+    /// Starts the timers after loading. Members get a full session timeout. A group larger than `group.max.size`
+    /// rebalances, so that its members can commit before some are removed.
     pub(super) fn begin(&mut self, now: Now, effects: &mut Vec<Effect>) {
         self.deadlines.set(Deadline::Expiry, now.instant + self.config.retention_check_interval);
         self.begin_consumer_groups(now, effects);
@@ -77,7 +77,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Takes the cluster's metadata as it is from now on. `end` is the offset after its last record.
+    /// Handles a new metadata image. `end` is the offset after its last record.
     pub fn handle_metadata(&mut self, image: &Arc<Image>, end: Offset, has_new_topics: bool) {
         let is_first = self.metadata.version == 0;
         self.metadata.image = Arc::clone(image);

@@ -17,9 +17,9 @@ pub(super) struct Member {
     /// In order of preference, each with the member's metadata for it.
     pub protocols: Vec<JoinGroupRequestProtocol>,
     pub assignment: Bytes,
-    /// The JoinGroup to answer at the end of the rebalance.
+    /// The pending JoinGroup, completed when the join phase ends.
     pub awaiting_join: Option<RequestToken>,
-    /// The SyncGroup to answer when the assignment is known.
+    /// The pending SyncGroup, completed when the assignment is durable.
     pub awaiting_sync: Option<RequestToken>,
     /// True until its first generation begins. A new member cannot send heartbeats, so waiting does not extend its
     /// session.
@@ -45,12 +45,12 @@ impl Member {
         known.map(|known| known.metadata.clone()).unwrap_or_default()
     }
 
-    /// True if the member's session may not end now, because it waits for the coordinator.
+    /// True if the member's session cannot expire, because it is waiting for the coordinator.
     pub(super) fn has_satisfied_heartbeat(&self) -> bool {
         !self.is_new && (self.awaiting_join.is_some() || self.awaiting_sync.is_some())
     }
 
-    /// Returns the machine from which the member joined. Many clients have its name as their `client.id`, too.
+    /// Returns the host from which the member joined. Reuses the `client.id` string if it is the same, as it often is.
     pub(super) fn client(&self) -> Arc<str> {
         match self.client_host.strip_prefix('/') {
             Some(host) if host == &*self.client_id => Arc::clone(&self.client_id),
@@ -63,7 +63,7 @@ impl Member {
     }
 }
 
-/// Returns the machine with an address as groups store it: `/10.0.0.7`.
+/// Extracts the host from an address as groups store it: `/10.0.0.7`.
 pub(super) fn machine(host: &str) -> Arc<str> {
     host.trim_start_matches('/').into()
 }

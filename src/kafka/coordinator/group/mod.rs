@@ -1,21 +1,28 @@
-//! The coordinator of consumer groups, sans-io.
+//! The group coordinator, as a sans-io state machine.
 //!
-//! A [`GroupCoordinator`] keeps the groups and committed offsets of one partition of `__consumer_offsets`. It follows
+//! A [`GroupCoordinator`] holds the groups and committed offsets of one partition of `__consumer_offsets`. It follows
 //! Kafka 4.0's `GroupMetadataManager` and `OffsetMetadataManager` for the classic protocol (join, sync, heartbeat).
-//! [`consumer`] has the groups of the new protocol. [`share`] has those of KIP-932.
+//! [`consumer`] implements consumer groups (KIP-848), and [`share`] share groups (KIP-932).
 //!
-//! The states of a group: `Empty` -> `PreparingRebalance` (members join) -> `CompletingRebalance` (the leader computes
-//! the assignment) -> `Stable`, and back to `PreparingRebalance` when membership changes. Kafka's `Dead` is a missing
-//! group, or a coordinator that has resigned.
+//! A classic group goes `Empty` -> `PreparingRebalance` (members join) -> `CompletingRebalance` (the leader computes
+//! the assignment) -> `Stable`, and back to `PreparingRebalance` when its membership changes. Kafka's `Dead` state
+//! corresponds to a missing group, or to a coordinator that has resigned.
 //!
-//! **Durability.** Durable changes are first appended to the log (`Effect::Append`). They take effect when the shell
+//! **Durability.** Durable changes are first appended to the log (`Effect::Append`), and take effect when the shell
 //! reports the append as committed (`handle_append_done`). Only then do fetches see the offsets, and clients get the
-//! replies that depend on the append. Kafka applies records as it writes them, reads below the high watermark, and
-//! rolls back after a failed write, with the same result for clients. Membership is only in memory; the log has the
-//! completed generations.
+//! replies that depend on the append. Kafka instead applies records as it writes them, reads at the high watermark, and
+//! rolls back after a failed write; clients see the same result. Classic membership is kept only in memory, and the log
+//! stores completed generations.
 //!
-//! Read in this order: `coordinator` (state and inputs), `group_state` and `member`, `join`, `rebalance`, `sync`,
-//! `heartbeat`, `leave`, `commit`, `transaction`, `fetch`.
+//! | module | contents |
+//! |---|---|
+//! | `coordinator`, `effect`, `load` | the state, its outputs, and loading it from the log |
+//! | `group_state`, `member`, `subscription` | one classic group, its members, and their embedded consumer protocol |
+//! | `join`, `rebalance`, `sync`, `heartbeat`, `leave` | the classic protocol |
+//! | `turn`, `writes` | the context of one input; appends in flight |
+//! | `offsets`, `commit`, `transaction`, `fetch`, `expiry` | committed offsets |
+//! | `admin` | listing, describing and deleting groups |
+//! | `config`, `policy` | settings; switches for historical bugs |
 
 mod admin;
 mod commit;

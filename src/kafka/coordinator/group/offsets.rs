@@ -6,11 +6,11 @@ use crate::{prelude::*, records::OffsetValue};
 
 pub(super) type TopicOffsets = SortedMap<TopicName, SortedMap<i32, Stored>>;
 
-/// An offset and the place of its record.
+/// A stored offset, with the position of its record in log order.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Stored {
     pub value: OffsetValue,
-    /// Rises with each offset in the log.
+    /// Increases with each offset record in the log.
     place: u64,
 }
 
@@ -63,7 +63,7 @@ impl Offsets {
         self.committed.0.get(group)
     }
 
-    /// Returns the offsets of a group for the event of its loading.
+    /// Returns a group's offsets for its `Loaded` event.
     pub(super) fn loaded(&self, group: &str) -> Option<Box<LoadedOffsets>> {
         let mut committed = Vec::new();
         for (topic, partitions) in self.of_group(group).into_iter().flatten() {

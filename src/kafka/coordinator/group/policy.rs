@@ -1,10 +1,10 @@
-//! Behaviour of Kafka's classic groups in earlier releases, as named choices.
+//! Switches that reproduce historical bugs of classic groups.
 //!
-//! The defaults are the present behaviour. Each choice is read in one place.
+//! The defaults match current Kafka. Each switch is read in one place.
 
 use serde::{Deserialize, Serialize};
 
-/// The choices for groups, written as `sync-timer = "none"`. Missing ones have their defaults.
+/// The group switches, written as `sync-timer = "none"`. Omitted ones take their defaults.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
 #[allow(missing_docs)]
@@ -19,7 +19,7 @@ pub struct GroupPolicy {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CommitFencing {
-    /// Members of the present generation.
+    /// Members of the current generation.
     #[default]
     ByGeneration,
     /// All, as before 0.9.
@@ -30,7 +30,7 @@ pub enum CommitFencing {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FirstSession {
-    /// The answer to its JoinGroup.
+    /// The response to its JoinGroup.
     #[default]
     WithGeneration,
     /// The first request after that (KAFKA-9752).

@@ -165,7 +165,7 @@ impl Turn<'_> {
         self.deadlines.cancel(&Deadline::Sync(self.group.id.clone()));
     }
 
-    /// Removes all assignments, and answers the waiting SyncGroup requests with an error.
+    /// Removes all assignments, and fails the pending SyncGroup requests with an error.
     pub(super) fn reset_assignment(&mut self, error: ResponseError) {
         for member in self.group.members.values_mut() {
             member.assignment = Bytes::new();
@@ -173,8 +173,7 @@ impl Turn<'_> {
         self.answer_syncs(Some(error));
     }
 
-    /// Answers every waiting SyncGroup. The sessions of those members start again, because they may have ended during
-    /// the wait.
+    /// Completes every pending SyncGroup, and restarts these members' sessions, which may have expired during the wait.
     pub(super) fn answer_syncs(&mut self, error: Option<ResponseError>) {
         let (kind, name) = match error {
             None => (self.group.protocol_type.clone(), self.group.protocol.clone()),
@@ -198,7 +197,7 @@ impl Turn<'_> {
         }
     }
 
-    /// Handles the end of a session: of a pending member, or of a member that does not wait for the coordinator.
+    /// Handles the expiry of a session. It is ignored for a member that is waiting for the coordinator.
     pub(super) fn session_ended(&mut self, id: &MemberId) {
         if self.group.is_pending(id.as_str()) {
             self.remove_pending(id.as_str());

@@ -10,7 +10,7 @@ use super::{
 use crate::{prelude::*, records::Record};
 
 impl GroupCoordinator {
-    /// Answers SyncGroup once the leader's assignment is in the log.
+    /// Handles SyncGroup. The response is sent once the leader's assignment is committed.
     pub fn handle_sync_group(
         &mut self,
         now: Now,
@@ -80,7 +80,7 @@ impl Turn<'_> {
         Ok(())
     }
 
-    /// Notes that this member has sent SyncGroup.
+    /// Records that this member has sent SyncGroup.
     fn has_synced(&mut self, member: &str) {
         self.group.pending_syncs.remove(member);
         if self.group.pending_syncs.is_empty() {
@@ -107,7 +107,7 @@ impl Turn<'_> {
     }
 
     /// Applies the leader's assignment once it is durable, or starts a rebalance if it was lost. If members joined or
-    /// left meanwhile, a rebalance is already under way, and the result does not matter.
+    /// left meanwhile, a rebalance is already in progress, and the result does not matter.
     pub(super) fn assignment_written(
         &mut self,
         generation: GenerationId,

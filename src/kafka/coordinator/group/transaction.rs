@@ -30,8 +30,8 @@ impl GroupCoordinator {
         self.commit(now, request, Some(producer), effects);
     }
 
-    /// Writes the marker that ends a producer's transaction. The answer comes when the marker is committed; from then
-    /// on fetches return the offsets of a committed transaction.
+    /// Writes the marker that ends a producer's transaction. The response is sent when the marker is committed; from
+    /// then on fetches return the offsets of a committed transaction.
     pub fn handle_end_transaction(
         &mut self,
         now: Now,
@@ -88,7 +88,7 @@ fn without_transaction(request: TxnOffsetCommitRequest) -> OffsetCommitRequest {
         .with_topics(topics.collect())
 }
 
-/// Returns the answer to a TxnOffsetCommit with these results.
+/// Converts an OffsetCommit response to a TxnOffsetCommit response.
 pub(super) fn within_transaction(response: OffsetCommitResponse) -> TxnOffsetCommitResponse {
     let topics = response.topics.into_iter().map(|topic| {
         let partitions = topic.partitions.into_iter().map(|partition| {

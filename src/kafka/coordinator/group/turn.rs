@@ -1,4 +1,4 @@
-//! One step of one group, with everything that the step uses.
+//! The context in which one input of a classic group is handled, and the coordinator's deadlines.
 
 use super::{
     AppendToken, Effect, GroupConfig, GroupResponse, Now, RequestToken,
@@ -22,19 +22,19 @@ pub(super) enum Deadline {
     Append(AppendToken),
     /// The check for expired offsets and empty groups.
     Expiry,
-    /// The end of the session of a member that uses the new protocol.
+    /// The session timeout of a consumer group member (KIP-848).
     Member(GroupId, MemberId),
-    /// The end of such a member's time to give up partitions.
+    /// The timeout for such a member to revoke partitions.
     Revocation(GroupId, MemberId),
-    /// The end of the time in which a classic member of such a group must join again.
+    /// The timeout for a classic member of a consumer group to rejoin.
     MemberJoin(GroupId, MemberId),
-    /// The end of its time to send SyncGroup after that.
+    /// Its timeout to send SyncGroup after rejoining.
     MemberSync(GroupId, MemberId),
     /// The end of the session of a share group's member.
     ShareMember(GroupId, MemberId),
 }
 
-/// One input to a group: the group, and what else the input may read or change.
+/// A classic group, with everything else that handling one of its inputs may read or change.
 pub(super) struct Turn<'a> {
     pub group: &'a mut Group,
     pub config: &'a GroupConfig,
@@ -49,7 +49,7 @@ impl Turn<'_> {
         self.effects.push(Effect::Reply { request, response });
     }
 
-    /// Answers after the appends under way, in the order of Kafka's coordinator runtime.
+    /// Responds after the appends in flight, preserving the order of Kafka's coordinator runtime.
     pub(super) fn reply_in_order(&mut self, request: RequestToken, response: GroupResponse) {
         match self.writes.last_mut() {
             None => self.reply(request, response),
@@ -67,7 +67,7 @@ impl Turn<'_> {
         append
     }
 
-    /// Answers once `append` is committed, and with an error if it fails.
+    /// Responds once `append` is committed, or with an error if it fails.
     pub(super) fn promise(
         &mut self,
         append: AppendToken,
@@ -94,9 +94,9 @@ impl Turn<'_> {
         }
     }
 
-    /// Removes a member and answers its waiting requests, so that it can join again.
+    /// Removes a member and fails its pending requests, so that it can rejoin.
     ///
-    /// Kafka never answers the SyncGroup of a removed member; here every request gets an answer.
+    /// Kafka never responds to the SyncGroup of a removed member; here every request gets a response.
     pub(super) fn remove_member(&mut self, id: &str, reason: RemovalReason) -> Option<Member> {
         let mut removed = self.group.remove(id)?;
         self.deadlines.cancel(&Deadline::Session(self.group.id.clone(), removed.id.clone()));
@@ -120,7 +120,7 @@ impl Turn<'_> {
         self.deadlines.cancel(&self.session_key(&member));
     }
 
-    /// Makes `request` wait in place of the member's earlier JoinGroup.
+    /// Parks `request` as the member's pending JoinGroup, replacing any earlier one.
     ///
     /// Kafka drops the earlier one, whose connection is usually closed. Here it gets REBALANCE_IN_PROGRESS.
     pub(super) fn await_join(&mut self, member: &str, request: RequestToken) {
@@ -133,7 +133,7 @@ impl Turn<'_> {
         }
     }
 
-    /// Makes `request` wait as [`Self::await_join`] does, for SyncGroup.
+    /// Like [`Self::await_join`], for SyncGroup.
     pub(super) fn await_sync(&mut self, member: &str, request: RequestToken) {
         let Some(member) = self.group.members.get_mut(member) else { return };
         if let Some(earlier) = member.awaiting_sync.replace(request) {

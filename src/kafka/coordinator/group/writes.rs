@@ -1,4 +1,4 @@
-//! Appends under way: the change that each makes once it is committed, and the requests that wait for it.
+//! Appends in flight: the change that each makes once it is committed, and the requests that wait for it.
 
 use kafka_protocol::messages::{
     join_group_request::JoinGroupRequestProtocol, offset_fetch_request::OffsetFetchRequestGroup,
@@ -38,7 +38,7 @@ pub(super) enum Write {
         groups: Vec<GroupId>,
         offsets: Vec<(GroupId, TopicPartition)>,
     },
-    /// A change of a group of the new protocol.
+    /// A change of a consumer group.
     ConsumerGroup(Box<Change>),
 }
 
@@ -57,7 +57,7 @@ pub(super) struct StaticRejoin {
     pub skipping: Skipping,
 }
 
-/// Whether a client understands that it leads but must skip the assignment (JoinGroup 9).
+/// Whether the client supports `SkipAssignment` (JoinGroup version 9, KIP-814).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Skipping {
     Known,
@@ -67,7 +67,7 @@ pub(super) enum Skipping {
 #[derive(Debug)]
 pub(super) struct Commit {
     pub group: GroupId,
-    /// The machine that made it.
+    /// The host of the committing client.
     pub client: Arc<str>,
     /// The producer whose transaction has these offsets.
     pub producer: Option<ProducerIdAndEpoch>,
@@ -116,19 +116,19 @@ impl Write {
     }
 }
 
-/// The reason why a reply waits for an append.
+/// Why a reply waits for an append.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum WaitReason {
     /// The reply depends on the append, and fails with it.
     Promise,
-    /// Clients see the coordinator's answers in the order of its log, so the reply must not overtake the append.
+    /// Clients see the coordinator's responses in the order of its log, so the reply must not overtake the append.
     Order,
 }
 
 #[derive(Debug)]
 pub(super) enum Answer {
     Ready(GroupResponse),
-    /// Read when the append is complete.
+    /// An OffsetFetch, evaluated when the append completes.
     Fetch(OffsetFetchRequestGroup, OffsetsVisible),
 }
 
@@ -140,7 +140,7 @@ pub(super) struct Deferred {
 }
 
 impl Deferred {
-    /// Returns an answer that fails with its append.
+    /// Creates a reply that fails if its append fails.
     pub(super) fn promise(request: RequestToken, response: GroupResponse) -> Self {
         Deferred { request, answer: Answer::Ready(response), reason: WaitReason::Promise }
     }
@@ -193,7 +193,7 @@ impl Writes {
         self.pending.values().any(|pending| pending.write.concerns(group))
     }
 
-    /// Returns a group of the new protocol as the append under way leaves it, if there is one.
+    /// If a consumer group has a change in flight, returns the group as it will be after that change.
     pub(super) fn changing(&self, group: &str) -> Option<&Arc<ConsumerGroup>> {
         self.pending.values().find_map(|pending| match &pending.write {
             Write::ConsumerGroup(change) if change.group.id.as_str() == group => {

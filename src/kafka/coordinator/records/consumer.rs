@@ -1,4 +1,4 @@
-//! The records of groups of the new protocol (KIP-848): keys 3 to 8, and 16.
+//! The records of consumer groups (KIP-848): key versions 3 to 8, and 16.
 
 use crate::fields::{Reader, Record, RecordError, Schema, Writer};
 use crate::prelude::*;
@@ -20,12 +20,12 @@ const VERSION: i16 = 0;
 /// The tag of the only tagged field of each value.
 const TAG: i64 = 0;
 
-/// Partitions by the id of their topic. No topic is without partitions.
+/// Partitions by topic id. No topic has an empty set.
 pub type Partitions = SortedMap<Uuid, SortedSet<i32>>;
-/// Partitions of a member, each with the member's epoch in which it got them.
+/// A member's partitions, each with the member epoch in which it was assigned.
 pub type Owned = SortedMap<Uuid, SortedMap<i32, i32>>;
 
-/// One change of a consumer group. `None` deletes what the record says.
+/// One change of a consumer group. `None` is a tombstone.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum ConsumerRecord {
@@ -39,7 +39,7 @@ pub enum ConsumerRecord {
     Pattern(StrBytes, Option<MatchingTopics>),
 }
 
-/// The epoch of a group, and a hash of the topics that it was made for.
+/// The group epoch, and a hash of the subscribed topics' metadata at that epoch.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 #[allow(missing_docs)]
 pub struct GroupEpoch {
@@ -47,16 +47,16 @@ pub struct GroupEpoch {
     pub topics_hash: i64,
 }
 
-/// The epoch that the target assignment is made for.
+/// The metadata of the target assignment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TargetEpoch {
     /// The group epoch for which the assignment was computed.
     pub epoch: i32,
-    /// 0 if the next assignment need not wait for `group.consumer.assignment.interval.ms`.
+    /// When the assignment was computed; 0 if the next one need not wait for `group.consumer.assignment.interval.ms`.
     pub made_at: Timestamp,
 }
 
-/// The details that a member said of itself.
+/// The metadata and subscription that a member reported.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct MemberDetails {
@@ -72,7 +72,7 @@ pub struct MemberDetails {
     pub classic: Option<ClassicMember>,
 }
 
-/// The details that only a member of the classic protocol says.
+/// The metadata that only a classic-protocol member reports.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 #[allow(missing_docs)]
 pub struct ClassicMember {
@@ -81,16 +81,16 @@ pub struct ClassicMember {
     pub protocols: Vec<(StrBytes, Bytes)>,
 }
 
-/// How far a member has come on its way to the target assignment (`MemberState`).
+/// A member's reconciliation state (`MemberState`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum MemberState {
-    /// It has all that it shall have, and nothing else.
+    /// It owns exactly its target assignment.
     Stable,
-    /// It must give up partitions first.
+    /// It must revoke partitions first.
     Unrevoked,
-    /// It waits for partitions that others have not given up.
+    /// It is waiting for other members to revoke partitions.
     Unreleased,
-    /// A later release wrote this.
+    /// A state written by a later release.
     Unknown,
 }
 
@@ -102,7 +102,7 @@ pub struct Assignment {
     pub previous_epoch: i32,
     pub progress: MemberState,
     pub assigned: Owned,
-    /// Partitions that the member must give up, and may still have.
+    /// Partitions that the member must revoke, and may still own.
     pub revoking: Owned,
 }
 
@@ -117,7 +117,7 @@ pub struct MatchingTopics {
 }
 
 impl ConsumerRecord {
-    /// True if the record deletes something.
+    /// True if the record is a tombstone.
     pub fn is_tombstone(&self) -> bool {
         match self {
             ConsumerRecord::Group(value) => value.is_none(),
@@ -130,7 +130,7 @@ impl ConsumerRecord {
         }
     }
 
-    /// Returns the record as it stands in the log.
+    /// Encodes the record for `__consumer_offsets`.
     pub fn encode(&self, group: &GroupId) -> Record {
         let (kind, name) = match self {
             ConsumerRecord::Group(_) => (kind::GROUP, None),
@@ -282,7 +282,8 @@ impl MemberDetails {
 }
 
 impl ClassicMember {
-    /// Ends the struct that has this as its tagged field. Kafka leaves out an empty one, and writes that there is none.
+    /// Ends the enclosing struct, with this as its tagged field. Like Kafka, it omits an empty value, and writes `None`
+    /// as an explicit null.
     fn end(classic: Option<&Self>, out: &mut Writer) {
         let mut field = Writer::field();
         field.presence(classic.is_some());

@@ -15,7 +15,7 @@ const ASSIGNMENT: i16 = 14;
 const STATES: i16 = 15;
 const VALUE: Schema = Schema { name: "share group value", latest: 0, flexible: 0 };
 
-/// One change of a share group. `None` deletes what the record says.
+/// One change of a share group. `None` is a tombstone.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum ShareRecord {
     Member(MemberId, Option<Details>),
@@ -26,7 +26,7 @@ pub(crate) enum ShareRecord {
     States(Option<States>),
 }
 
-/// The details that a member said of itself.
+/// The metadata and subscription that a member reported.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub(crate) struct Details {
     pub rack_id: Option<StrBytes>,
@@ -35,7 +35,7 @@ pub(crate) struct Details {
     pub topics: SortedSet<TopicName>,
 }
 
-/// The partitions that a member was told.
+/// The assignment last sent to a member.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub(crate) struct Assignment {
     pub epoch: i32,
@@ -43,7 +43,7 @@ pub(crate) struct Assignment {
     pub partitions: Partitions,
 }
 
-/// The partitions of which share coordinators have a state for the group.
+/// The partitions for which share coordinators hold state for the group.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub(crate) struct States {
     pub initializing: Partitions,
@@ -105,7 +105,8 @@ impl ShareRecord {
     }
 }
 
-/// Returns the member of a share group that a record is about, with its host. Without a host the record removes the member.
+/// Decodes a share group member record into group, member and client host; `None` for any other record. The host is
+/// `None` for a tombstone.
 pub fn share_member(
     key: Bytes,
     value: Option<Bytes>,
@@ -157,7 +158,7 @@ impl Assignment {
         out.bytes.put_i32(self.previous_epoch);
         // A member of a share group is always stable.
         out.bytes.put_i8(0);
-        // The rest is a member's target, without its version.
+        // The rest is encoded like a target assignment, minus the version.
         out.bytes.put_slice(&encode_partitions(&self.partitions)[2..]);
         out.bytes.freeze()
     }

@@ -1,4 +1,4 @@
-//! The format against bytes written by hand from Kafka's schemas, and against itself.
+//! Checks the format against bytes hand-encoded from Kafka's schemas, and by round trips.
 
 use proptest::{collection::vec, option, prelude::*};
 

@@ -1,7 +1,8 @@
-//! Which records a member gets.
+//! Acquisition: which records a member's fetch gets.
 //!
-//! Records that came back go first, then new ones. Records that have come back often go in smaller and smaller portions,
-//! and alone at their last delivery. So a record that ends each program that gets it takes few others with it.
+//! Records due for redelivery go first, then new ones. Records that have been redelivered often are handed out in ever
+//! smaller batches, and alone on their last attempt, so that a poison record takes few others with it when it is
+//! archived.
 
 use retrial_events::SharedRecords;
 
@@ -18,12 +19,12 @@ pub struct LogBatch {
     pub is_aborted: bool,
 }
 
-/// How many records a member asks for.
+/// How many records a member requests.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct Wish {
     pub max_records: i64,
-    /// True if that is a limit. Otherwise the member also gets the rest of the last batch (KIP-1206).
+    /// True if `max_records` is a strict limit. Otherwise the member also gets the rest of the last batch (KIP-1206).
     pub is_exact: bool,
 }
 

@@ -1,10 +1,10 @@
-//! The share coordinator: the states of the share partitions in one partition of `__share_group_state`.
+//! The share coordinator: the state of the share partitions stored in one partition of `__share_group_state`.
 //!
-//! It decides on the state that the appends under way will leave, and answers when they are committed. `stored` is always
-//! a replay of the committed log.
+//! Requests are validated against the state that results from the appends in flight, and their responses are sent once
+//! these are committed. `stored` always equals a replay of the committed log.
 //!
-//! The topic is not compacted, because all updates of a share partition have the same key. So the coordinator writes a
-//! snapshot of each state from time to time, and the broker then deletes the records before them.
+//! The topic cannot be compacted, because all updates of a share partition have the same key. Instead the coordinator
+//! periodically writes a snapshot of each state, and the broker then deletes the earlier records.
 
 use std::collections::VecDeque;
 
@@ -27,7 +27,7 @@ use crate::{
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum StateOperation {
-    /// The group coordinator begins the state, or begins it again.
+    /// The group coordinator initialises or resets the state.
     Initialize {
         state_epoch: i32,
         start: i64,
@@ -45,12 +45,12 @@ pub enum StateOperation {
 /// The state after an operation.
 pub type StateResult = Result<ShareState, Refusal>;
 
-/// The share coordinator asks its broker for these two steps, to delete old records of `__share_group_state`.
+/// The two steps that the broker performs for the share coordinator to delete old records of `__share_group_state`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Pruning {
-    /// Note the end of the log. Snapshots of all states follow.
+    /// Remember the log end offset. Snapshots of all states follow.
     Begin,
-    /// These snapshots are committed: delete the records before the noted offset.
+    /// These snapshots are committed: delete the records before the remembered offset.
     Finish,
 }
 
@@ -66,7 +66,7 @@ struct Pending {
     append: AppendToken,
     key: ShareKey,
     record: StateRecord,
-    /// The requests that wait for it, each with its answer.
+    /// The requests that wait for it, each with its response.
     replies: Vec<(RequestToken, ShareState)>,
     deadline: Instant,
 }
@@ -99,7 +99,7 @@ impl ShareCoordinator {
         }
     }
 
-    /// Takes the cluster's metadata as it is from now on.
+    /// Handles a new metadata image.
     pub fn handle_metadata(&mut self, image: &Arc<Image>) {
         self.image = Arc::clone(image);
     }
@@ -213,7 +213,7 @@ impl ShareCoordinator {
         Ok(Some(snapshot(now, Some(&known.snapshot), state)))
     }
 
-    /// Returns a state as the appends under way will leave it.
+    /// Returns a state as it will be after the appends in flight.
     fn latest(&self, key: &ShareKey) -> Option<Stored> {
         let own = self.pending.iter().filter(|pending| pending.key == *key);
         own.fold(self.stored.get(key).cloned(), |stored, pending| applied(stored, &pending.record))
@@ -275,7 +275,7 @@ fn snapshot(now: Now, before: Option<&Snapshot>, state: ShareState) -> StateReco
 fn applied(stored: Option<Stored>, record: &StateRecord) -> Option<Stored> {
     match record {
         StateRecord::Snapshot(snapshot) => Some(Stored { snapshot: snapshot.clone(), updates: 0 }),
-        // Without a state, its snapshot was deleted from the log, and a later one follows.
+        // An update without a state: its snapshot was pruned from the log, and a later one follows.
         StateRecord::Update(_, change) => stored.map(|mut stored| {
             stored.snapshot.state.merge(change);
             stored.updates += 1;

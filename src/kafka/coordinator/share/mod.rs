@@ -1,12 +1,13 @@
-//! The state of share groups (KIP-932): which records of a partition a group has finished, and how often it got the
-//! others.
+//! The delivery state of share groups (KIP-932): which records of a partition a group has finished, and the delivery
+//! counts of the others.
 //!
 //! A *share partition* is one partition as one share group sees it. The partition's leader keeps it in memory as a
-//! [`SharePartition`], with the locks of the members. It stores each end of a delivery with a [`ShareCoordinator`], which
-//! keeps one partition of `__share_group_state`. Locks are not stored, so a new leader delivers their records again.
-//! The members of a group are the group coordinator's matter (`group::share`).
+//! [`SharePartition`], including the members' acquisition locks. It persists the outcome of each delivery through a
+//! [`ShareCoordinator`], which owns one partition of `__share_group_state`. Locks are not persisted, so a new leader
+//! redelivers the locked records. Membership is handled by the group coordinator (`group::share`).
 //!
-//! Read in this order: `state`, `partition`, `acquire`, `coordinator`, `records`.
+//! Read in this order: `state` (the durable state), `partition` and `acquire` (the leader's side), `coordinator` and
+//! `records` (persistence).
 
 mod acquire;
 mod coordinator;

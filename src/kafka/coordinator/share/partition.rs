@@ -1,10 +1,10 @@
-//! A share partition at its leader: the records in flight, their locks, and the ends of their deliveries
-//! (`SharePartition`).
+//! A share partition at its leader: the in-flight records, their acquisition locks, and their acknowledgements (Kafka's
+//! `SharePartition`).
 //!
-//! A record is available, then acquired by one member for a time, and in the end acknowledged or archived. A record that
-//! is released, or whose lock ends, is available again until it has reached the limit of deliveries.
+//! A record is first available, then acquired by one member for a limited time, and finally acknowledged or archived. A
+//! record that is released, or whose lock expires, becomes available again until it reaches the delivery count limit.
 //!
-//! Invariants: the runs follow each other without a gap from `start` on, and the first one is not finished.
+//! Invariants: the runs are contiguous from `start` on, and the first one is not finished.
 
 use retrial_config::ShareGroupConfig;
 use retrial_events::{Settlement, SharedRecords};
@@ -21,16 +21,16 @@ const TYPES: [Option<Settlement>; 5] = [
     None,
 ];
 
-/// A member that gets records.
+/// A member that acquires records.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Holder {
     /// Its id in the group.
     pub member: MemberId,
-    /// The machine from which it fetches.
+    /// The host from which it fetches.
     pub client: Arc<str>,
 }
 
-/// A member's word on neighbouring offsets: one type for all, or one for each.
+/// An acknowledgement of the offsets `first..=last`: one `AcknowledgeType` for all of them, or one per offset.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct Acknowledgement {
@@ -40,7 +40,8 @@ pub struct Acknowledgement {
 }
 
 impl Acknowledgement {
-    /// Returns how the member ends its delivery of this offset, if it does.
+    /// Returns the outcome for this offset; `None` if it is outside the range, or if the acknowledgement only renews
+    /// the lock.
     pub fn of(&self, offset: i64) -> Option<Settlement> {
         if !(self.first..=self.last).contains(&offset) {
             return None;
@@ -64,20 +65,20 @@ pub(super) struct Lock {
 pub(super) enum Status {
     Available,
     Acquired(Lock),
-    /// The holder's acknowledgement is being written. If that fails, the holder has the records as before.
+    /// The holder's acknowledgement is being persisted. If that fails, the records revert to acquired.
     Settling(Lock, Settlement, WriteToken),
     /// Acknowledged or archived.
     Finished,
 }
 
-/// Neighbouring offsets in the same state.
+/// Consecutive offsets in the same state.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Run {
     pub first: i64,
     pub last: i64,
     pub status: Status,
     pub deliveries: i16,
-    /// The number of offsets with which these were delivered first.
+    /// The size of the range in which these offsets were first delivered.
     pub companions: i64,
 }
 
@@ -115,7 +116,7 @@ impl Run {
 }
 
 impl SharePartition {
-    /// Returns the share partition of a stored state whose start is chosen.
+    /// Creates a share partition from its stored state, whose start offset must already be set.
     pub fn new(id: TopicPartition, config: ShareGroupConfig, state: &ShareState) -> Self {
         let mut partition = SharePartition {
             id,
@@ -154,7 +155,7 @@ impl SharePartition {
         }
     }
 
-    /// Returns the index of the run that begins at the offset, after it has split the run that has the offset.
+    /// Splits the run that contains `offset`, and returns the index of the run that then begins there.
     pub(super) fn split_at(&mut self, offset: i64) -> usize {
         let index = self.runs.partition_point(|run| run.last < offset);
         let Some(run) = self.runs.get_mut(index).filter(|run| run.first < offset) else {
@@ -175,7 +176,7 @@ impl SharePartition {
         }
     }
 
-    /// Archives the available offsets before `end` from `first` on: the log has no records for the group there.
+    /// Archives the available offsets in `first..end`, where the log has no records for the group.
     pub(super) fn skip(&mut self, first: i64, end: i64) {
         if first >= end {
             return;
@@ -189,7 +190,7 @@ impl SharePartition {
         }
     }
 
-    /// Gives up the records that retention or an operator has deleted. Members may still finish those that they hold.
+    /// Archives the records below the log start offset. Members can still acknowledge those that they have acquired.
     pub fn handle_log_start(&mut self, log_start: Offset) {
         if log_start.0 > self.start {
             self.skip(self.start, log_start.0);
@@ -197,7 +198,12 @@ impl SharePartition {
         }
     }
 
-    /// Takes all acknowledgements of a member, or none. They count once the next write has succeeded.
+    /// Applies a member's acknowledgements atomically. They take effect once the next write succeeds.
+    ///
+    /// # Errors
+    ///
+    /// INVALID_REQUEST if they are malformed or go past the in-flight records. INVALID_RECORD_STATE if the member does
+    /// not hold the records, or renews a lock although the group does not allow it.
     pub fn handle_acknowledgements(
         &mut self,
         now: Instant,
@@ -266,7 +272,7 @@ impl SharePartition {
         Ok(())
     }
 
-    /// Returns the stored state of a run whose delivery ends so.
+    /// Returns the state to persist for a run whose delivery has the outcome `how`.
     fn state_after(&self, index: usize, how: Settlement) -> i8 {
         match how {
             Settlement::Accepted => ACKNOWLEDGED,
@@ -294,7 +300,7 @@ impl SharePartition {
         });
     }
 
-    /// Ends locks at once, whether or not the next write succeeds.
+    /// Releases the matching locks immediately, whether or not the next write succeeds.
     fn unlock(&mut self, how: Settlement, is_over: impl Fn(&Lock) -> bool) {
         for index in 0..self.runs.len() {
             if let Some(lock) = self.runs[index].lock().filter(|lock| is_over(lock)).cloned() {
@@ -309,17 +315,17 @@ impl SharePartition {
         self.tidy();
     }
 
-    /// Takes back the records of a member whose share session has ended.
+    /// Releases the records of a member whose share session has ended.
     pub fn handle_session_ended(&mut self, member: &MemberId) {
         self.unlock(Settlement::SessionEnded, |lock| lock.holder.member == *member);
     }
 
-    /// Takes back the records whose locks have run out; safe at any time.
+    /// Releases the records whose locks have expired. Safe to call at any time.
     pub fn handle_deadline(&mut self, now: Instant) {
         self.unlock(Settlement::LockExpired, |lock| lock.until <= now);
     }
 
-    /// Returns when the next lock runs out.
+    /// Returns when the next lock expires.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.runs.iter().filter_map(|run| Some(run.lock()?.until)).min()
     }
@@ -346,7 +352,7 @@ impl SharePartition {
         Some((token, change))
     }
 
-    /// Lets the acknowledgements of a write take effect, or undoes them.
+    /// Applies the acknowledgements of a completed write, or rolls them back if it failed.
     pub fn handle_written(&mut self, token: WriteToken, is_stored: bool) {
         for index in 0..self.runs.len() {
             match self.runs[index].status.clone() {
@@ -368,7 +374,7 @@ impl SharePartition {
         std::mem::take(&mut self.events)
     }
 
-    /// Moves the start behind finished records, and joins equal neighbours.
+    /// Advances the start offset past finished records, and merges adjacent runs in the same state.
     pub(super) fn tidy(&mut self) {
         let finished = self.runs.iter().take_while(|run| run.status == Status::Finished).count();
         if let Some(last) = self.runs.drain(..finished).next_back() {
@@ -396,7 +402,8 @@ impl SharePartition {
     }
 }
 
-/// Checks that acknowledgements rise and have known types (`KafkaApis.validateAcknowledgementBatches`).
+/// Checks that acknowledgements are in ascending order and have known types
+/// (`KafkaApis.validateAcknowledgementBatches`).
 fn check_form(acknowledgements: &[Acknowledgement]) -> Result<(), Refusal> {
     let mut before = -1;
     for Acknowledgement { first, last, types } in acknowledgements {

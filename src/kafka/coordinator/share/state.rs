@@ -4,7 +4,7 @@ use crate::prelude::*;
 
 /// The stored `RecordState` of a record that may be delivered again.
 pub const AVAILABLE: i8 = 0;
-/// That of a record which a member has accepted.
+/// The stored `RecordState` of a record that a member has accepted.
 pub const ACKNOWLEDGED: i8 = 2;
 pub(super) const ARCHIVED: i8 = 4;
 
@@ -17,7 +17,7 @@ pub struct ShareKey {
     pub partition: i32,
 }
 
-/// Neighbouring offsets in the same state.
+/// Consecutive offsets in the same state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct StateBatch {
@@ -30,7 +30,7 @@ pub struct StateBatch {
 /// The state of a share partition, or a change of it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ShareState {
-    /// Rises when an operator resets the group's offsets.
+    /// Increases when an operator resets the group's offsets.
     pub state_epoch: i32,
     /// The newest leader that has read the state.
     pub leader_epoch: i32,
@@ -49,8 +49,8 @@ impl Default for ShareState {
 }
 
 impl ShareState {
-    /// Takes a leader's change. The order of changes does not matter, because the start never falls and a later delivery
-    /// counts more than an earlier one.
+    /// Merges a leader's update. Updates commute, because the start offset never decreases and a higher delivery count
+    /// wins.
     pub(super) fn merge(&mut self, change: &ShareState) {
         if change.start >= self.start {
             self.start = change.start;
@@ -61,8 +61,8 @@ impl ShareState {
     }
 }
 
-/// Returns sorted batches from `start` on that do not overlap. Of two states of an offset, the one with more deliveries
-/// counts, and then the higher one (`PersisterStateBatchCombiner`).
+/// Returns sorted, non-overlapping batches from `start` on. Where batches overlap, the higher delivery count wins, and
+/// then the higher state (`PersisterStateBatchCombiner`).
 pub(super) fn combine<'a>(
     batches: impl Iterator<Item = &'a StateBatch>,
     start: i64,

@@ -136,7 +136,8 @@ fn gaps_aborted_batches_and_deleted_records_are_passed_over() {
 }
 
 proptest! {
-    /// No record comes again after its acceptance is stored, and none is passed over below the limit of deliveries.
+    /// No record is redelivered after its acceptance is stored, and none is skipped before it reaches the delivery
+    /// limit.
     #[test]
     fn accepted_records_stay_done_and_others_come_again(
         steps in prop::collection::vec((0..8_u8, 0..2_usize, -2..40_i64, 0..12_i64, any::<bool>()), 0..80),
@@ -215,7 +216,7 @@ impl Store {
         Store { coordinator, log, noted: 0 }
     }
 
-    /// Commits all appends, and returns the last answer.
+    /// Commits all appends, and returns the last response.
     fn carry_out(&mut self, mut effects: Effects<ShareCoordinator>) -> Option<StateResult> {
         let mut answer = None;
         while !effects.is_empty() {

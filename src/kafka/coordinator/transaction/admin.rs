@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{interface::Now, prelude::*};
 
-/// States that Kafka knows by name, and that no transactional id has for long.
+/// Transient states that are valid in a filter, but never observable here.
 const TRANSIENT: [&str; 2] = ["Dead", "PrepareEpochFence"];
 
 /// The filters of a ListTransactions request.
@@ -28,7 +28,7 @@ pub struct TransactionFilter {
 }
 
 impl TransactionFilter {
-    /// Reads the filters of a request, and refuses a pattern that is none.
+    /// Parses the filters of a request. Fails with INVALID_REGULAR_EXPRESSION if the id pattern is invalid.
     pub fn new(request: &ListTransactionsRequest) -> Result<Self, ResponseError> {
         let names = &request.state_filters;
         let known = names.iter().filter_map(|name| TransactionState::from_name(name));
@@ -61,7 +61,7 @@ impl TransactionFilter {
 }
 
 impl TransactionCoordinator {
-    /// Returns the transactional ids that the filter lets through, for ListTransactions.
+    /// Returns the transactions that match the filter, for ListTransactions.
     pub fn list(&self, now: Now, filter: &TransactionFilter) -> Vec<ListedTransaction> {
         let included =
             self.transactions.iter().filter(|(id, it)| filter.includes(now, id.as_str(), it));

@@ -16,26 +16,26 @@ use crate::{
     interface::{AppendToken, Content, Coordinator, Now, client_error},
 };
 
-/// How long the coordinator waits before it repeats a marker or the last append of a transaction. Kafka repeats them at
-/// once.
+/// Delay before retrying a marker or the final append of a transaction. Kafka retries immediately.
 pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
-/// Gives producer ids that were never used (`ProducerIdManager`).
+/// A source of unused producer ids (`ProducerIdManager`).
 pub trait ProducerIdSource: Send + Sync {
     /// Returns the next id; `None` while the controller has not allocated more.
     fn next_producer_id(&self) -> Option<ProducerId>;
 }
 
-/// One transactional id.
+/// The state of one transactional id. Its invariants:
 ///
-/// - Only a transaction with a decided outcome has unsent markers, at most one for each of its partitions.
-/// - A decided transaction never rests. It waits for the answer to a marker, for its last append, or for its deadline.
+/// - Only a prepared transaction has unsent markers, at most one for each of its partitions.
+/// - A prepared transaction always makes progress: it is waiting for a marker's response, its final append, or a retry
+///   deadline.
 pub(super) struct Transaction {
     /// The committed state.
     pub metadata: TransactionMetadata,
     /// True while an append may change the state.
     pub is_appending: bool,
-    /// The partitions that need a marker and wait for their turn, after a change or an error.
+    /// The partitions whose marker still has to be sent, or resent after an error.
     pub unsent: SortedSet<TopicPartition>,
     /// The last error of each marker that had to be sent again.
     pub refusals: SortedMap<TopicPartition, ResponseError>,
@@ -92,7 +92,7 @@ pub struct TransactionCoordinator {
     pub(super) policy: TransactionPolicy,
     pub(super) transactions: BTreeMap<TransactionalId, Transaction>,
     pub(super) deadlines: Deadlines<Deadline>,
-    /// The leader epoch of the partition. Logs refuse markers of an earlier one.
+    /// The leader epoch of the partition, used as the coordinator epoch. Logs reject markers from an earlier one.
     pub(super) epoch: LeaderEpoch,
     producer_ids: Arc<dyn ProducerIdSource>,
     writes: SortedMap<AppendToken, Write>,
@@ -130,7 +130,8 @@ impl TransactionCoordinator {
         self.transactions.get(id).ok_or(ResponseError::InvalidProducerIdMapping)
     }
 
-    /// Answers a request of `producer`: with an error, at once if nothing changes, or when the next state is committed.
+    /// Responds to a request from `producer`: immediately on an error or if nothing changes, otherwise once the next
+    /// state is committed.
     pub(super) fn answer(
         &mut self,
         now: Now,
@@ -158,8 +159,8 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Appends the next state of a transactional id. The client waits no longer than the transaction may take, as in
-    /// Kafka; the state changes even if the append takes longer.
+    /// Appends the next state of a transactional id. As in Kafka, the client waits for at most the transaction timeout.
+    /// The state still changes if the append takes longer.
     pub(super) fn append(&mut self, now: Now, change: Change, effects: &mut Vec<Effect>) {
         let Change { id, next, answer, .. } = &change;
         let transaction = self.transactions.get_mut(id).expect("only known ids change");

@@ -1,4 +1,4 @@
-//! Answers and effects of the transaction coordinator.
+//! Responses and effects of the transaction coordinator.
 
 use kafka_protocol::messages::add_partitions_to_txn_response::AddPartitionsToTxnResult;
 
@@ -7,8 +7,7 @@ use crate::prelude::*;
 
 pub(super) type Effect = interface::Effect<TransactionResponse, MarkersToSend>;
 
-/// Markers that the broker must get into the logs of these partitions. It reports each one with
-/// `handle_marker_written`.
+/// Markers that the broker must write to these partitions. It reports each result with `handle_marker_written`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct MarkersToSend {
@@ -20,7 +19,7 @@ pub struct MarkersToSend {
     pub transaction_version: i16,
 }
 
-/// Answers as Kafka's messages, valid in the request's version.
+/// The response to a request, as a Kafka message that is valid in the request's version.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub enum TransactionResponse {
@@ -40,7 +39,7 @@ impl TransactionResponse {
         )
     }
 
-    /// Returns the same answer with an error. Old clients do not know PRODUCER_FENCED.
+    /// Turns the response into an error. Clients too old for PRODUCER_FENCED get INVALID_PRODUCER_EPOCH.
     fn failed(self, error: ResponseError, api_version: i16) -> Self {
         let knows_fenced = match self {
             TransactionResponse::InitProducerId(_) => 4,
@@ -78,7 +77,7 @@ pub(super) fn producer(id: WireProducerId, epoch: i16) -> ProducerIdAndEpoch {
     ProducerIdAndEpoch { id: ProducerId(id.0), epoch: ProducerEpoch(epoch) }
 }
 
-/// A request and its answer if nothing fails.
+/// A pending request, with the response that it gets on success.
 #[derive(Debug)]
 pub(super) struct Answer {
     pub request: RequestToken,
@@ -87,7 +86,7 @@ pub(super) struct Answer {
 }
 
 impl Answer {
-    /// Returns the answer to a request that must come again after the append.
+    /// Changes the response to CONCURRENT_TRANSACTIONS, so that the client retries after the append.
     pub(super) fn retry_later(self) -> Self {
         let error = ResponseError::ConcurrentTransactions;
         Answer { response: self.response.failed(error, self.api_version), ..self }

@@ -9,11 +9,11 @@ use super::{
 use crate::interface::{Now, Request};
 use crate::prelude::*;
 
-/// From this version on, the answer has the epoch of the next transaction (KIP-890).
+/// From this version on, the response carries the epoch of the next transaction (KIP-890).
 const RETURNS_NEXT_EPOCH: i16 = 5;
 
 impl TransactionCoordinator {
-    /// Handles EndTxn. The answer comes when the outcome is durable; markers follow.
+    /// Handles EndTxn. The response is sent once the outcome is durable, and the markers are written afterwards.
     pub fn handle_end_txn(
         &mut self,
         now: Now,

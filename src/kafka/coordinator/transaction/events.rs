@@ -1,4 +1,4 @@
-//! Tells the events of a transactional id from its changes.
+//! Derives events from the state changes of a transactional id.
 
 use super::{effect::Effect, metadata::TransactionMetadata, state::TransactionState};
 use crate::prelude::*;

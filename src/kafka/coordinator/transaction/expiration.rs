@@ -7,14 +7,14 @@ use super::{
 };
 use crate::{interface::Now, prelude::*};
 
-/// The most bytes of transactional ids in one append, so that the batch stays below `max.message.bytes`. Each tombstone
-/// takes [`OVERHEAD`] more.
+/// Maximum size in bytes of the transactional ids in one append, so that the batch stays below `max.message.bytes`.
+/// Each tombstone takes [`OVERHEAD`] more.
 const BATCH: usize = 500_000;
 const OVERHEAD: usize = 32;
 
 impl TransactionCoordinator {
-    /// Aborts transactions that have been open for longer than their timeout. Without a producer id at hand, the next
-    /// check tries again.
+    /// Aborts transactions that have been open for longer than their timeout. If one needs a new producer id and none
+    /// is available, the next check tries again.
     pub(super) fn abort_timed_out(&mut self, now: Now, effects: &mut Vec<Effect>) {
         self.deadlines.set(Deadline::Timeouts, now.instant + self.config.abort_interval);
         let mut changes = Vec::new();

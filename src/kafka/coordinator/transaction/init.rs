@@ -14,7 +14,7 @@ use crate::{
 impl TransactionCoordinator {
     /// Handles a request with a transactional id. Other producers need no coordinator.
     ///
-    /// If a transaction is open, the coordinator aborts it, and the client must ask again when that is done.
+    /// If a transaction is open, the coordinator aborts it, and the client must retry once that is done.
     pub fn handle_init_producer_id(
         &mut self,
         now: Now,

@@ -1,4 +1,4 @@
-//! Markers: every partition of a transaction learns the outcome, and then the transaction is over.
+//! Writing transaction markers. A transaction completes once each of its partitions has one.
 
 use retrial_protocol::exception::exception_of;
 
@@ -37,10 +37,10 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Handles the answer of a partition's leader to one of these markers. A deleted partition counts as written.
+    /// Handles a partition leader's response to one of these markers. A deleted partition counts as written.
     ///
-    /// After an error the marker is sent again. If the log has seen a later coordinator or producer, this coordinator
-    /// stops; the one that follows it resumes the transaction.
+    /// After an error the marker is retried, unless the log has seen a later coordinator epoch or producer epoch. This
+    /// coordinator then stops, and its successor resumes the transaction.
     pub fn handle_marker_written(
         &mut self,
         now: Now,
@@ -60,7 +60,7 @@ impl TransactionCoordinator {
             return;
         }
         match result {
-            // The other cases are a partition to which the producer could not write.
+            // These two errors mean that the producer cannot have written to the partition either.
             Ok(())
             | Err(ResponseError::UnsupportedForMessageFormat | ResponseError::UnsupportedVersion) =>
             {

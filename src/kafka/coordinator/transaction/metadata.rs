@@ -1,4 +1,4 @@
-//! The state of one transactional id, and each state that may follow.
+//! The state of one transactional id, and its transitions.
 
 use super::{policy::TransactionVersion, state::TransactionState};
 use crate::prelude::*;
@@ -7,7 +7,7 @@ use crate::prelude::*;
 const NO_EPOCH: ProducerEpoch = ProducerEpoch(-1);
 /// The last epoch that a producer gets. The coordinator keeps the next one for itself, to fence the producer.
 pub(super) const LAST_EPOCH: ProducerEpoch = ProducerEpoch(i16::MAX - 1);
-/// The timeout of a transaction that another system decides (KIP-939): none.
+/// Means no timeout, for a transaction that an external two-phase commit coordinator decides (KIP-939).
 pub(super) const NO_TIMEOUT_MS: i32 = i32::MAX;
 
 /// `TransactionMetadata`
@@ -16,17 +16,17 @@ pub(super) struct TransactionMetadata {
     pub producer: ProducerIdAndEpoch,
     /// The producer id before the last change of state.
     pub previous_producer_id: Option<ProducerId>,
-    /// The producer id of the next transaction, if the epochs of the present id are used up.
+    /// The producer id for the next transaction, if the epochs of the current id are exhausted.
     pub next_producer_id: Option<ProducerId>,
-    /// The epoch before the last increment, to recognise a retry. The log does not have it.
+    /// The epoch before the last increment, to recognise a retry. Not persisted.
     pub last_epoch: Option<ProducerEpoch>,
     pub timeout_ms: i32,
     pub state: TransactionState,
-    /// The partitions of the transaction. While markers are written, those that lack theirs.
+    /// The partitions of the transaction. While markers are being written, only those that still lack one.
     pub partitions: SortedSet<TopicPartition>,
     pub started_at: Timestamp,
     pub updated_at: Timestamp,
-    /// The protocol by which the state changed.
+    /// The transaction protocol version used for the last state change.
     pub client_version: TransactionVersion,
 }
 
@@ -64,16 +64,16 @@ impl TransactionMetadata {
         self.producer.epoch >= LAST_EPOCH
     }
 
-    /// True if a producer with this id and epoch may ask for its next epoch (KIP-360). The epoch itself is checked by
+    /// True if a producer with this id and epoch may request an epoch bump (KIP-360). The epoch itself is checked by
     /// [`Self::initialized`].
     pub(super) fn may_continue(&self, producer: ProducerIdAndEpoch) -> bool {
-        // The last case is a retry: the producer did not get the answer with its new id.
+        // The last case is a retry: the producer did not get the response with its new id.
         self.is_new()
             || producer.id == self.producer.id
             || (Some(producer.id) == self.previous_producer_id && producer.epoch >= LAST_EPOCH)
     }
 
-    /// Checks that a request is of the current producer.
+    /// Checks that a request comes from the current producer.
     pub(super) fn check_producer(&self, producer: ProducerIdAndEpoch) -> Result<(), ResponseError> {
         if producer.id != self.producer.id {
             return Err(ResponseError::InvalidProducerIdMapping);
@@ -143,7 +143,7 @@ impl TransactionMetadata {
         Ok(self.emptied(ProducerIdAndEpoch { id, epoch }, last_epoch, timeout_ms, now))
     }
 
-    /// Returns the state with a new producer id, because the epochs of the old one are used up
+    /// Returns the state with a new producer id, because the epochs of the old one are exhausted
     /// (`prepareProducerIdRotation`).
     pub(super) fn with_new_id(
         &self,

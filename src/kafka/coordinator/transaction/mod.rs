@@ -5,11 +5,11 @@
 //!
 //! The states of a transactional id: `Empty` -> `Ongoing` (partitions were added) -> `PrepareCommit` or `PrepareAbort`
 //! (the outcome is durable, and markers are being written) -> `CompleteCommit` or `CompleteAbort`, and back to
-//! `Ongoing`. A new producer with the same id waits until an open transaction is over.
+//! `Ongoing`. A new producer with the same id aborts an open transaction, and waits for it to complete.
 //!
 //! **Durability.** A new state is first appended to the log (`Effect::Append`). It takes effect when the broker reports
 //! the append as committed. Until then, other requests for this id get CONCURRENT_TRANSACTIONS. A coordinator that
-//! loads the log goes on with the markers of prepared transactions.
+//! loads the log resumes writing the markers of prepared transactions.
 //!
 //! **Two protocols.** Before `transaction.version` 2 a producer keeps its epoch until another one fences it. Since then
 //! each end of a transaction increments the epoch, so that a late request cannot affect the next transaction (KIP-890).

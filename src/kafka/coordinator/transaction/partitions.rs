@@ -1,4 +1,4 @@
-//! AddPartitionsToTxn and AddOffsetsToTxn: a transaction grows, and partition leaders check it.
+//! AddPartitionsToTxn and AddOffsetsToTxn: adding partitions to a transaction, and verification for partition leaders.
 
 use kafka_protocol::messages::{
     add_partitions_to_txn_request::AddPartitionsToTxnTransaction,
@@ -23,8 +23,8 @@ use crate::{
 const SENT_BY_BROKERS: i16 = 4;
 
 impl TransactionCoordinator {
-    /// Handles one transaction of a request; the broker has checked that the partitions exist. `verify_only` asks
-    /// whether they are in the transaction, and changes nothing.
+    /// Handles one transaction of a request; the broker has checked that the partitions exist. With `verify_only` it
+    /// just checks that they are in the transaction, and changes nothing.
     pub fn handle_add_partitions(
         &mut self,
         now: Now,
@@ -74,8 +74,8 @@ impl TransactionCoordinator {
         self.answer(now, id, producer, answer, next, effects);
     }
 
-    /// Returns the state with more partitions, or `None` if it has them. The order of the checks is Kafka's: while the
-    /// state changes, the producer may have an id that is not committed yet.
+    /// Returns the state with more partitions, or `None` if it has them all already. The order of the checks is
+    /// Kafka's: while the state changes, the producer may have an id that is not committed yet.
     fn add(
         &self,
         now: Now,
@@ -96,7 +96,7 @@ impl TransactionCoordinator {
         Ok(Some(metadata.with_partitions(partitions, version, now.timestamp())))
     }
 
-    /// Returns the partitions of a producer's transaction. An append under way does not matter, because the partition
+    /// Returns the partitions of a producer's transaction. An append in flight does not matter, because the partition
     /// leader checks again when it writes.
     fn partitions_of(
         &self,
@@ -116,7 +116,7 @@ impl TransactionCoordinator {
     }
 }
 
-/// Returns the answer for a transaction; partitions that fail the check get TRANSACTION_ABORTABLE.
+/// Returns the result for a transaction; partitions that fail the check get TRANSACTION_ABORTABLE.
 fn results(
     request: &AddPartitionsToTxnTransaction,
     check: impl Fn(&TopicPartition) -> bool,

@@ -1,10 +1,10 @@
-//! Behaviour of Kafka's transactions in earlier releases, as named choices.
+//! Switches that reproduce how transactions behaved in earlier Kafka releases.
 //!
-//! The defaults are the present protocol. Each choice is read in one place.
+//! The defaults are the current protocol. Each switch is read in one place.
 
 use serde::{Deserialize, Serialize};
 
-/// The choices for transactions, written as `transaction-version = "1"`. Missing ones have their defaults.
+/// The transaction switches, written as `transaction-version = "1"`. Omitted ones take their defaults.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
 #[allow(missing_docs)]
@@ -66,7 +66,7 @@ pub enum TransactionTimeoutAbort {
     SameEpoch,
 }
 
-/// The answer to a new owner of a partition while a transaction with its offset is open.
+/// What OffsetFetch returns to a partition's new owner while an open transaction has an offset for it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum OffsetFetch {

@@ -1,22 +1,22 @@
-//! Answers to heartbeats.
+//! Heartbeat responses and errors.
 
 use crate::prelude::*;
 
-/// The answer to a heartbeat.
+/// The result of a heartbeat.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct HeartbeatAnswer {
     pub response: ConsumerGroupHeartbeatResponse,
-    /// The regular expressions whose topics must be found again.
+    /// The regular expressions that the shell must resolve to topics.
     pub unresolved: Vec<StrBytes>,
 }
 
-/// An error with the text that clients show.
+/// An error code with a message for the client.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Refusal {
-    /// The error's code.
+    /// The Kafka error code.
     pub error: ResponseError,
-    /// `None` if the error says everything.
+    /// `None` if the code needs no explanation.
     pub message: Option<String>,
 }
 
@@ -27,12 +27,12 @@ impl From<ResponseError> for Refusal {
 }
 
 impl Refusal {
-    /// Returns an error with its text.
+    /// Creates an error with a message.
     pub fn new(error: ResponseError, message: impl Into<String>) -> Self {
         Refusal { error, message: Some(message.into()) }
     }
 
-    /// Returns the answer to a heartbeat that is refused.
+    /// Returns the response to a rejected heartbeat.
     pub(crate) fn to_response(&self) -> ConsumerGroupHeartbeatResponse {
         ConsumerGroupHeartbeatResponse::default()
             .with_error_code(self.error.code())

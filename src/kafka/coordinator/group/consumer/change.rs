@@ -1,4 +1,4 @@
-//! The changes of groups under way, and the inputs that wait for them.
+//! Serialises the changes of a group: while one is being appended, further inputs are queued.
 
 use std::collections::VecDeque;
 
@@ -16,10 +16,10 @@ pub(in crate::group) enum Input {
     /// A classic member leaves, or an administrator removes members.
     Leave(Box<Request<LeaveGroupRequest>>),
     SessionEnded(MemberId),
-    /// A member did not give up its partitions in time.
+    /// A member did not revoke its partitions in time.
     RevocationEnded(MemberId),
     TopicsFound(FoundTopics),
-    /// With the random id for a new member.
+    /// The `Uuid` is the random id to use if the member is new.
     Join(Box<Request<JoinGroupRequest>>, Uuid),
     Sync(Box<Request<SyncGroupRequest>>),
     ClassicHeartbeat(Box<Request<HeartbeatRequest>>),
@@ -35,16 +35,16 @@ pub(in crate::group) enum Input {
 struct Waiting {
     append: AppendToken,
     inputs: VecDeque<Input>,
-    /// True if the append takes longer than `offsets.commit.timeout.ms`. Then clients do not wait for it.
+    /// True once the append has exceeded `offsets.commit.timeout.ms`. Requests are then rejected instead of queued.
     is_late: bool,
 }
 
-/// The groups that have a change under way.
+/// The groups that have a change in flight.
 #[derive(Default, Debug)]
 pub(crate) struct Changes(BTreeMap<GroupId, Waiting>);
 
 impl Input {
-    /// Returns the deadline of a member, if its end is the input.
+    /// If the input is the expiry of a member's deadline, returns that deadline.
     pub(in crate::group) fn deadline(&self, group: &GroupId) -> Option<Deadline> {
         let (key, member): (fn(GroupId, MemberId) -> Deadline, _) = match self {
             Input::SessionEnded(member) => (Deadline::Member, member),
@@ -59,7 +59,7 @@ impl Input {
         Some(key(group.clone(), member.clone()))
     }
 
-    /// Returns the answer to a request that cannot be handled.
+    /// Returns the error reply for this input; `None` if it is not a request.
     pub(crate) fn refused(&self, error: ResponseError) -> Option<Effect> {
         let (request, response) = match self {
             Input::Share(ShareInput::Request(request)) => {
@@ -88,7 +88,7 @@ impl Input {
 }
 
 impl Changes {
-    /// True if a change of the group is under way.
+    /// True if a change of the group is in flight.
     pub(crate) fn contains(&self, group: &str) -> bool {
         self.0.contains_key(group)
     }
@@ -97,7 +97,7 @@ impl Changes {
         self.0.insert(group.clone(), Waiting { append, inputs: VecDeque::new(), is_late: false });
     }
 
-    /// Ends the change that this append makes. Returns the inputs that waited for it.
+    /// Completes the change made by this append, and returns the inputs queued for it.
     pub(in crate::group) fn end(
         &mut self,
         group: &GroupId,
@@ -109,7 +109,7 @@ impl Changes {
         self.0.remove(group).map(|waiting| waiting.inputs).unwrap_or_default()
     }
 
-    /// Lets an input wait if a change of its group is under way. Returns the input if it need not wait.
+    /// Queues the input if its group has a change in flight. Otherwise returns it.
     pub(in crate::group) fn hold(
         &mut self,
         group: &GroupId,
@@ -126,7 +126,7 @@ impl Changes {
         None
     }
 
-    /// Answers the requests that wait for a change that takes too long.
+    /// Rejects the requests queued for a change that has timed out.
     pub(crate) fn set_late(&mut self, group: &GroupId, effects: &mut Vec<Effect>) {
         let Some(waiting) = self.0.get_mut(group) else { return };
         waiting.is_late = true;
@@ -138,7 +138,7 @@ impl Changes {
         });
     }
 
-    /// Answers all requests that wait, when the coordinator ends.
+    /// Rejects all queued requests when the coordinator resigns.
     pub(crate) fn resign(&mut self, effects: &mut Vec<Effect>) {
         let waiting = std::mem::take(&mut self.0).into_values();
         let inputs = waiting.flat_map(|waiting| waiting.inputs);

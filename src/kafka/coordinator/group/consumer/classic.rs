@@ -1,8 +1,8 @@
-//! Members of the classic protocol in a group of the new one.
+//! Classic-protocol members in a consumer group (KIP-848).
 //!
-//! The coordinator assigns their partitions, so none of them is the leader. A member's generation is its epoch. JoinGroup
-//! takes it one step towards its target, SyncGroup tells it what it has then, and Heartbeat asks it to join again when it
-//! can take the next step. No member waits for another one's JoinGroup.
+//! The coordinator assigns their partitions, so none of them is the leader, and a member's generation is its member
+//! epoch. JoinGroup advances its reconciliation by one step, SyncGroup returns the resulting assignment, and Heartbeat
+//! triggers a rejoin when the next step is possible. No member waits for another's JoinGroup.
 
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 
@@ -27,12 +27,13 @@ use crate::{
 };
 
 impl GroupCoordinator {
-    /// True if a request of the classic protocol must be an input of a group of the new one, or wait for a change.
+    /// True if a classic-protocol request must be routed as an input: its group is a consumer group, or has a change in
+    /// flight.
     pub(in crate::group) fn is_consumer_input(&self, group: &str) -> bool {
         self.consumer_groups.contains_key(group) || self.changes.contains(group)
     }
 
-    /// Lets a classic member join, or join again. An empty group gives way to a classic one instead.
+    /// Handles a classic member's JoinGroup. An empty consumer group is replaced by a classic group instead.
     pub(super) fn take_join(
         &mut self,
         now: Now,
@@ -66,7 +67,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Tells a classic member its partitions.
+    /// Handles a classic member's SyncGroup, returning its assignment.
     pub(super) fn take_sync(
         &mut self,
         now: Now,
@@ -97,7 +98,7 @@ impl GroupCoordinator {
         {
             return Err(ResponseError::InconsistentGroupProtocol);
         }
-        // A member that must give up partitions stays in its epoch, and learns here which ones it keeps.
+        // A member that must revoke partitions stays in its epoch, and learns here which ones it keeps.
         let now_has = &member.assignment;
         if now_has.epoch < group.target.epoch && now_has.progress != MemberState::Unrevoked {
             self.await_join(now, &group.id, member);
@@ -113,7 +114,7 @@ impl GroupCoordinator {
             .with_assignment(encode_assignment(topics, subscription, &self.metadata.image)))
     }
 
-    /// Renews the session of a classic member, and tells it whether it must join again.
+    /// Handles a classic member's Heartbeat: renews its session, and returns REBALANCE_IN_PROGRESS if it must rejoin.
     pub(super) fn take_classic_heartbeat(
         &mut self,
         now: Now,
@@ -133,7 +134,8 @@ impl GroupCoordinator {
                 return effects.push(Effect::Reply { request: request.token, response });
             }
         };
-        // Heartbeats of the new protocol renew the target assignment. Without them these must do it.
+        // The target assignment is normally updated by consumer-protocol heartbeats. If no member sends those, update
+        // it here.
         if draft.members.values().all(|it| it.is_classic() || it.assignment.epoch == AWAY) {
             draft.renew_epoch(false);
             draft.renew_target();
@@ -157,7 +159,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Starts a member's time to join again, unless it has begun.
+    /// Starts a member's rejoin timeout, unless it is already running.
     fn await_join(&mut self, now: Now, group: &GroupId, member: &Member) {
         let key = Deadline::MemberJoin(group.clone(), member.id.clone());
         if !self.deadlines.contains(&key) {
@@ -185,7 +187,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// True if a JoinGroup would take the member a step further.
+    /// True if a JoinGroup would advance the member's reconciliation.
     fn must_join(&self, member: &Member) -> bool {
         let target = self.targets.get(&member.id).into_iter().flat_map(|target| target.iter());
         let mut target =
@@ -210,7 +212,7 @@ impl ConsumerGroup {
 }
 
 impl Draft<'_> {
-    /// Takes what a JoinGroup says, and takes the member one step towards its target.
+    /// Applies a JoinGroup, and advances the member one step towards its target assignment.
     fn join(
         &mut self,
         request: &Request<JoinGroupRequest>,
@@ -259,7 +261,8 @@ impl Draft<'_> {
             .with_protocol_name(Some(first.name.clone())))
     }
 
-    /// Returns the member as it was before this JoinGroup. A static one without an id takes the place of its instance.
+    /// Returns the member as it was before this JoinGroup. A static member without a member id replaces the current
+    /// holder of its instance id.
     fn find_or_add(
         &mut self,
         body: &JoinGroupRequest,
@@ -280,7 +283,7 @@ impl Draft<'_> {
     }
 }
 
-/// Returns the details of a member with what its JoinGroup says.
+/// Returns the member's details, updated from its JoinGroup.
 fn told(
     known: &MemberDetails,
     request: &Request<JoinGroupRequest>,

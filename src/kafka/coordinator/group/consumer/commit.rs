@@ -3,10 +3,10 @@
 use super::group::{ConsumerGroup, Member};
 use crate::prelude::*;
 
-/// From this version of OffsetCommit on members know the errors of the new protocol.
+/// The first version of OffsetCommit that supports the consumer protocol's error codes.
 const MEMBER_EPOCHS_SINCE: i16 = 9;
 
-/// The sender of a commit as it presents itself.
+/// The identity that a commit request claims.
 pub(crate) struct Committer<'a> {
     pub member: &'a str,
     pub is_static: bool,
@@ -17,8 +17,8 @@ pub(crate) struct Committer<'a> {
 }
 
 impl ConsumerGroup {
-    /// Checks a commit of these partitions. A member that has not heard of its new epoch may commit for partitions that
-    /// it had before.
+    /// Validates a commit of these partitions. A member that does not know its new epoch yet may still commit
+    /// partitions that it already owned in the epoch it sends.
     pub(crate) fn check_commit(
         &self,
         by: &Committer<'_>,
@@ -49,7 +49,7 @@ impl ConsumerGroup {
         if is_valid { Ok(()) } else { Err(member.stale()) }
     }
 
-    /// Checks who fetches offsets. Clients outside of the group say no member id, and a negative epoch.
+    /// Validates an OffsetFetch. Clients outside the group send no member id and a negative epoch.
     pub(crate) fn check_fetch(
         &self,
         member: Option<&str>,
@@ -65,7 +65,7 @@ impl ConsumerGroup {
 }
 
 impl Member {
-    /// Returns the epoch in which the member got a partition that it has or must give up.
+    /// Returns the epoch in which the member was assigned a partition that it owns or is revoking.
     fn has_since(&self, topic: Uuid, partition: i32) -> Option<i32> {
         let both = [&self.assignment.assigned, &self.assignment.revoking];
         both.into_iter().find_map(|owned| owned.get(&topic)?.get(&partition).copied())

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{prelude::*, records::consumer::Partitions};
 
-/// The type of a member that uses the classic protocol, and of one that uses the new one.
+/// `MemberType` values for the classic and the consumer protocol.
 const CLASSIC: i8 = 0;
 const CONSUMER: i8 = 1;
 

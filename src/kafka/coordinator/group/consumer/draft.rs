@@ -1,4 +1,4 @@
-//! A group as an input wants to leave it, with the records that make it so.
+//! A working copy of a group, which an input modifies by writing records.
 
 use std::ops::Deref;
 
@@ -12,7 +12,7 @@ use crate::{
     records::consumer::ConsumerRecord,
 };
 
-/// The things on which decisions about a group depend, beside the group itself.
+/// The context for handling a group's input: configuration, metadata and time.
 #[derive(Clone, Copy)]
 pub(super) struct Surroundings<'a> {
     pub config: &'a ConsumerGroupConfig,
@@ -28,7 +28,7 @@ pub(crate) struct Metadata {
     pub image: Arc<Image>,
     /// The offset of its last record.
     pub version: i64,
-    /// The last version that brought new topics.
+    /// The last version in which topics were created.
     pub new_topics_at: i64,
 }
 
@@ -37,19 +37,19 @@ pub(crate) struct Metadata {
 pub(in crate::group) struct Change {
     pub group: Arc<ConsumerGroup>,
     pub records: Vec<ConsumerRecord>,
-    /// The reason why members are removed, if they are.
+    /// Why members are removed, if any are.
     pub reason: Option<RemovalReason>,
-    /// The conversion of the classic group, if the records change that.
+    /// For an upgrade: the converted classic group, to which the records apply.
     pub upgrade: Option<Arc<ConsumerGroup>>,
-    /// The classic group that follows the records, if one does.
+    /// For a downgrade: the classic group that replaces this one after the records.
     pub downgrade: Option<Downgrade>,
 }
 
-/// The classic group that takes the place of a group of the new protocol.
+/// The classic group that replaces a consumer group.
 #[derive(Debug)]
 pub(in crate::group) struct Downgrade {
     pub group: Group,
-    /// False if each member has exactly its part of the group's assignment.
+    /// False if every member already has exactly its target assignment.
     pub rebalances: bool,
 }
 
@@ -57,13 +57,13 @@ pub(in crate::group) struct Downgrade {
 pub(super) struct Draft<'a> {
     group: Arc<ConsumerGroup>,
     pub records: Vec<ConsumerRecord>,
-    /// The reason why members are removed, if they are.
+    /// Why members are removed, if any are.
     pub reason: Option<RemovalReason>,
     pub downgrade: Option<Downgrade>,
     pub around: Surroundings<'a>,
 }
 
-/// So a draft is read like a group.
+/// Lets a draft be read like a group.
 impl Deref for Draft<'_> {
     type Target = ConsumerGroup;
 
@@ -82,7 +82,7 @@ impl<'a> Draft<'a> {
         self.records.push(record);
     }
 
-    /// Writes that a member is gone.
+    /// Writes the tombstones that remove a member.
     pub(super) fn remove(&mut self, member: &MemberId) {
         self.write(ConsumerRecord::Assignment(member.clone(), None));
         self.write(ConsumerRecord::MemberTarget(member.clone(), None));
@@ -100,7 +100,7 @@ impl<'a> Draft<'a> {
 }
 
 impl Surroundings<'_> {
-    /// Returns a group's own setting, in milliseconds.
+    /// Returns the group's override of a setting, in milliseconds.
     pub(super) fn setting(&self, group: &str, name: &str) -> Option<u64> {
         let resource = ConfigResource::Group(group.to_owned());
         self.metadata.image.config(&resource)?.get(name)?.parse().ok()

@@ -11,7 +11,7 @@ use crate::prelude::*;
 use crate::records::consumer::{ConsumerRecord, GroupEpoch, Partitions, TargetEpoch};
 
 impl Draft<'_> {
-    /// Begins the next epoch if the group has changed, or if its topics have.
+    /// Bumps the group epoch if the group or the metadata of its topics has changed.
     pub(super) fn renew_epoch(&mut self, has_changed: bool) {
         let topics_hash = self.topics_hash(self.image());
         if has_changed || topics_hash != self.epoch.topics_hash {
@@ -23,8 +23,8 @@ impl Draft<'_> {
         }
     }
 
-    /// Makes the target assignment for the group's epoch, unless it is there, or the last one is too young
-    /// (`group.consumer.assignment.interval.ms`).
+    /// Computes the target assignment for the group epoch, unless it exists or the previous one is less than
+    /// `group.consumer.assignment.interval.ms` old.
     pub(super) fn renew_target(&mut self) {
         let now = self.around.now.timestamp();
         let made_at = self.target.made_at;
@@ -52,7 +52,7 @@ impl Draft<'_> {
         i64::try_from(interval).unwrap_or(i64::MAX)
     }
 
-    /// Returns the task of the assignor. `topics` are those that each member reads.
+    /// Builds the assignor's input. `topics` holds each member's subscribed topics.
     fn problem(&self, topics: Vec<SortedSet<Uuid>>) -> Problem<'_> {
         let all: SortedSet<Uuid> = topics.iter().flatten().copied().collect();
         let counts = all.into_iter().filter_map(|id| {
@@ -60,8 +60,8 @@ impl Draft<'_> {
             Some((id, i32::try_from(topic.partitions.len()).ok()?))
         });
         let counts: SortedMap<Uuid, i32> = counts.collect();
-        // After an upgrade the targets are what the assignor of a client made. It may have given a partition to several
-        // members, or one that does not exist.
+        // After an upgrade the targets come from a client-side assignor, which may have assigned a partition twice, or
+        // assigned one that does not exist.
         let mut given = BTreeSet::new();
         let readers = self.members.values().zip(topics).map(|(member, topics)| {
             let mut target =

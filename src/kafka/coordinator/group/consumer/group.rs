@@ -1,4 +1,4 @@
-//! The state of one group (`ConsumerGroup`), as its records make it.
+//! The state of one consumer group (`ConsumerGroup`), built by applying its records.
 
 use std::fmt;
 
@@ -14,7 +14,7 @@ use crate::records::consumer::{
 pub(super) const JOINING: i32 = 0;
 /// The epoch of a member that leaves.
 pub(super) const LEAVING: i32 = -1;
-/// The epoch of a static member that leaves for a while.
+/// The epoch of a static member that leaves temporarily.
 pub(super) const AWAY: i32 = -2;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -22,7 +22,7 @@ pub(crate) enum ConsumerGroupState {
     Empty,
     /// There is no target assignment for the group's epoch yet.
     Assigning,
-    /// Some members are on their way to the target assignment.
+    /// Some members have not reached their target assignment yet.
     Reconciling,
     Stable,
 }
@@ -51,14 +51,14 @@ pub(crate) struct ConsumerGroup {
     pub targets: BTreeMap<MemberId, Arc<Partitions>>,
     /// By instance id.
     pub static_members: BTreeMap<StrBytes, MemberId>,
-    /// The regular expressions of members whose topics are known.
+    /// The resolved regular expressions, with the topics that they match.
     pub patterns: BTreeMap<StrBytes, Arc<MatchingTopics>>,
-    /// True if the log has the record of a release before 4.1 about the group's topics.
+    /// True if the log has the subscription metadata record that releases before 4.1 wrote.
     pub has_topics_record: bool,
 }
 
 impl Member {
-    /// Returns a member that has said nothing yet.
+    /// Creates a member with default details and no assignment.
     pub(crate) fn new(id: MemberId) -> Self {
         let details = MemberDetails {
             instance_id: None,
@@ -86,7 +86,7 @@ impl Member {
         self.details.pattern.as_ref().filter(|pattern| !pattern.is_empty())
     }
 
-    /// True if the member has what the target assignment of this epoch gives it, and knows that.
+    /// True if the member is fully reconciled to the target assignment of this epoch.
     pub(crate) fn has_reached(&self, epoch: i32) -> bool {
         self.assignment.progress == MemberState::Stable && self.assignment.epoch == epoch
     }
@@ -112,7 +112,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Applies a record. The tombstone of the group itself is for the coordinator.
+    /// Applies a record. The coordinator handles the tombstone of the group itself.
     pub(crate) fn apply(&mut self, record: &ConsumerRecord) {
         match record {
             ConsumerRecord::Group(value) => self.epoch = value.unwrap_or_default(),
@@ -160,10 +160,10 @@ impl ConsumerGroup {
         Arc::make_mut(member.or_insert_with(|| Arc::new(Member::new(id.clone()))))
     }
 
-    /// Frees the instance id of a member that leaves, or that may name another one.
+    /// Releases the instance id of a member that is leaving, or whose instance id may change.
     fn forget_instance(&mut self, id: &MemberId) {
         let Some(member) = self.members.get(id) else { return };
-        // A static member that came back has another id by now.
+        // If the static member has rejoined, the instance id already maps to its new member id.
         if let Some(instance) = &member.details.instance_id
             && self.static_members.get(instance) == Some(id)
         {
@@ -203,7 +203,7 @@ impl ConsumerGroup {
         self.members.get(self.static_members.get(instance.as_bytes())?)
     }
 
-    /// True if a member other than `id` has the partition, or has not given it up yet.
+    /// True if a member other than `id` owns the partition or is still revoking it.
     pub(crate) fn is_held_by_another(&self, id: &MemberId, topic: Uuid, partition: i32) -> bool {
         let mut others = self.members.values().filter(|member| member.id != *id);
         others.any(|member| member.holds(topic, partition))
@@ -214,7 +214,7 @@ impl ConsumerGroup {
         self.members.values().filter(|member| member.pattern() == Some(pattern)).count()
     }
 
-    /// Returns the ids of the topics that a member reads, as far as they exist.
+    /// Returns the ids of the existing topics to which a member is subscribed.
     pub(crate) fn topics_of(&self, member: &Member, image: &Image) -> SortedSet<Uuid> {
         let matching = member.pattern().and_then(|pattern| self.patterns.get(pattern));
         let matching = matching.into_iter().flat_map(|matching| &matching.topics);
@@ -222,7 +222,7 @@ impl ConsumerGroup {
         names.filter_map(|name| Some(image.topic(name.as_str())?.id)).collect()
     }
 
-    /// Returns the names of all topics that members read.
+    /// Returns the names of all topics to which members are subscribed.
     pub(crate) fn topics(&self) -> SortedSet<TopicName> {
         let named = self.members.values().flat_map(|member| &member.details.topics);
         let matching = self.patterns.values().flat_map(|matching| &matching.topics);
@@ -234,7 +234,7 @@ impl ConsumerGroup {
             || self.patterns.values().any(|matching| matching.topics.contains(topic))
     }
 
-    /// True if all members read the same topics (`SubscriptionType`).
+    /// True if all members have the same subscription (`SubscriptionType`).
     pub(crate) fn is_homogeneous(&self) -> bool {
         let mut members = self.members.values();
         let Some(first) = members.next() else { return true };
@@ -245,13 +245,13 @@ impl ConsumerGroup {
             })
     }
 
-    /// Returns the assignor that most members ask for.
+    /// Returns the assignor that most members request.
     pub(crate) fn preferred_assignor(&self) -> Option<&str> {
         let mut votes: SortedMap<&str, usize> = SortedMap::new();
         for assignor in self.members.values().filter_map(|it| it.details.assignor.as_deref()) {
             *votes.entry(assignor).or_default() += 1;
         }
-        // Of two with as many votes, the last in the alphabet wins.
+        // On a tie, the alphabetically last name wins.
         votes.into_iter().max_by_key(|(_, count)| *count).map(|(name, _)| name)
     }
 
@@ -294,7 +294,7 @@ fn topic_bytes(topic: &retrial_metadata::TopicImage, image: &Image) -> Vec<u8> {
     bytes
 }
 
-/// Adds a text as `HashStream64.putString` does: its UTF-16 units and their number.
+/// Appends a string as `HashStream64.putString` does: its UTF-16 units, then their count.
 fn put_text(bytes: &mut Vec<u8>, text: &str) {
     let mut count = 0_i32;
     for unit in text.encode_utf16() {

@@ -1,4 +1,4 @@
-//! ConsumerGroupHeartbeat of a member that joins or stays.
+//! ConsumerGroupHeartbeat from a member that joins or stays in the group.
 
 use kafka_protocol::messages::{
     consumer_group_heartbeat_request::TopicPartitions as OwnedPartitions,
@@ -19,7 +19,7 @@ use crate::{
 };
 
 impl Draft<'_> {
-    /// Takes what a member says, and takes the member one step towards its target.
+    /// Applies a heartbeat, and advances the member one step towards its target assignment.
     pub(super) fn beat(
         &mut self,
         caller: &Caller,
@@ -111,7 +111,7 @@ impl Draft<'_> {
         Refusal::new(ResponseError::UnknownMemberId, message)
     }
 
-    /// Checks that a static member has the id under which it joined last.
+    /// Checks that a static member uses the member id with which it last joined.
     pub(super) fn check_instance(
         &self,
         known: &Member,
@@ -127,7 +127,7 @@ impl Draft<'_> {
         Err(Refusal::new(ResponseError::FencedInstanceId, message))
     }
 
-    /// Gives the place of a static member to the same member under its new id.
+    /// Transfers a static member's state to its new member id.
     pub(super) fn replace(&mut self, old: &Member, id: MemberId) -> Arc<Member> {
         let target = self.targets.get(&old.id).map_or_else(Partitions::new, |it| (**it).clone());
         self.remove(&old.id);
@@ -144,7 +144,7 @@ impl Draft<'_> {
         self.preferred_assignor().unwrap_or(default).to_owned()
     }
 
-    /// Takes a member one step towards the target assignment. Returns what it has then.
+    /// Advances a member one step towards the target assignment, and returns its new assignment.
     pub(super) fn reconcile(
         &mut self,
         member: &Member,
@@ -182,7 +182,7 @@ impl Draft<'_> {
     }
 }
 
-/// Checks that a static member has left its place. A classic one never says so.
+/// Checks that a static member has released its instance id. Classic members never do so explicitly, and always pass.
 fn check_released(old: &Member, id: &MemberId, instance: &str) -> Result<(), Refusal> {
     if old.assignment.epoch == AWAY || old.is_classic() {
         return Ok(());
@@ -195,7 +195,7 @@ fn check_released(old: &Member, id: &MemberId, instance: &str) -> Result<(), Ref
     Err(Refusal::new(ResponseError::UnreleasedInstanceId, message))
 }
 
-/// Returns the details of a member with what the heartbeat changes. What it leaves out stays.
+/// Returns the member's details, updated from a heartbeat. Omitted fields keep their values.
 fn told(
     known: &MemberDetails,
     caller: &Caller,
@@ -221,8 +221,8 @@ fn told(
     }
 }
 
-/// Checks the epoch that a member says. It may be the previous one if the member missed the last answer. Then it has
-/// no partition that it did not keep.
+/// Validates the member epoch in a heartbeat. The previous epoch is accepted, in case the last response was lost,
+/// provided that the member owns no partition outside its current assignment.
 fn check_epoch(member: &Member, body: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
     let said = body.member_epoch;
     let known = member.assignment.epoch;
@@ -254,7 +254,7 @@ fn owns_only(owned: Option<&[OwnedPartitions]>, assigned: &Owned) -> bool {
     })
 }
 
-/// True if the member says everything, as after an answer that it missed. Then it needs its assignment again.
+/// True for a full request, which a member sends after a lost response. The response must then include its assignment.
 fn says_all(body: &ConsumerGroupHeartbeatRequest) -> bool {
     body.rebalance_timeout_ms != -1
         && (body.subscribed_topic_names.is_some() || body.subscribed_topic_regex.is_some())

@@ -1,4 +1,4 @@
-//! The decision about each input of a group, and what follows once it is committed.
+//! Dispatches the inputs of a consumer group, and applies the resulting changes once they are committed.
 
 use super::{
     answer::{HeartbeatAnswer, Refusal},
@@ -26,7 +26,7 @@ use crate::{
     },
 };
 
-/// The time after which the coordinator tries again what a timer could not write.
+/// Delay before retrying a timer-triggered removal whose append failed.
 pub(in crate::group) const REMOVAL_BACKOFF: Duration = Duration::from_millis(500);
 
 impl GroupCoordinator {
@@ -49,7 +49,7 @@ impl GroupCoordinator {
         self.take_input(now, &group, Input::Heartbeat(Box::new(request)), effects);
     }
 
-    /// Takes the topics that the regular expressions of a group match.
+    /// Handles the result of resolving a group's regular expressions to topics.
     pub fn handle_topics_found(
         &mut self,
         now: Now,
@@ -61,7 +61,7 @@ impl GroupCoordinator {
         self.take_input(now, &GroupId::from(group), Input::TopicsFound(found), effects);
     }
 
-    /// Handles an input, or lets it wait for a change of its group.
+    /// Handles an input, or queues it while its group has a change in flight.
     pub(in crate::group) fn take_input(
         &mut self,
         now: Now,
@@ -73,7 +73,7 @@ impl GroupCoordinator {
         if matches!(input, Input::ClassicDeadline(_)) && !self.groups.contains_key(group) {
             return;
         }
-        // A request that came in time may wait before the deadline, and then moves or cancels it.
+        // A request that arrived in time may be queued ahead of this expiry, and will then move or cancel the deadline.
         if let Some(key) = input.deadline(group).filter(|_| self.changes.contains(group.as_str())) {
             self.deadlines.park(key);
         }
@@ -106,7 +106,8 @@ impl GroupCoordinator {
         }
     }
 
-    /// Handles the inputs that waited for a change of their group, until one of them changes it again.
+    /// Handles the inputs that were queued for a change. If one of them starts another change, the rest are queued
+    /// again.
     pub(in crate::group) fn resume(
         &mut self,
         now: Now,
@@ -194,7 +195,7 @@ impl GroupCoordinator {
         Ok((Change { upgrade, ..draft.finish() }, beat))
     }
 
-    /// Checks that a member may begin the group, or convert the classic one.
+    /// Checks that this heartbeat may create the consumer group, or upgrade a classic group of the same name.
     fn check_missing(&self, group: &GroupId, epoch: i32) -> Result<(), Refusal> {
         let message = match self.groups.get(group) {
             _ if self.share_groups.contains_key(group) => {
@@ -219,7 +220,7 @@ impl GroupCoordinator {
         self.deadlines.set(key, now.instant + timeout);
     }
 
-    /// Notes that the shell will look for topics, unless it does so already.
+    /// Records that the shell will resolve the group's regular expressions. Returns false if it is already doing so.
     fn may_search(&mut self, now: Now, group: &GroupId) -> bool {
         self.searches.retain(|_, begun| now.instant < *begun + SEARCH_PAUSE);
         if self.searches.contains_key(group) {
@@ -254,7 +255,7 @@ impl GroupCoordinator {
         self.commit_change(now, change, Some(deferred), effects);
     }
 
-    /// Removes a member that was silent or slow for too long.
+    /// Removes a member after its session timeout or rebalance timeout.
     fn fence(
         &mut self,
         now: Now,
@@ -273,7 +274,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Appends a change. An answer without a change needs no append.
+    /// Appends a change. If it has no records, responds immediately.
     pub(super) fn commit_change(
         &mut self,
         now: Now,
@@ -303,7 +304,7 @@ impl GroupCoordinator {
         self.append(now, Write::ConsumerGroup(Box::new(change)), content, answer, effects);
     }
 
-    /// Makes a committed change take effect.
+    /// Applies a committed change.
     pub(in crate::group) fn change_written(
         &mut self,
         now: Now,
@@ -319,7 +320,7 @@ impl GroupCoordinator {
         // The group may have been a classic one without members.
         self.forget_group(&id);
         self.consumer_groups.insert(id.clone(), Arc::clone(&group));
-        // A static member that comes back has two records.
+        // A rejoining static member has two member records, but is reported only once.
         let mut joined = SortedSet::new();
         for record in records {
             match record {
@@ -359,7 +360,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Tries again to remove a member after its timeout, if the change that was lost did that.
+    /// Handles a failed append. If the change removed a member after a timeout, schedules a retry.
     pub(in crate::group) fn change_lost(&mut self, now: Now, change: Change) {
         let id = &change.group.id;
         let Some(group) = self.consumer_groups.get(id) else { return };
@@ -378,14 +379,14 @@ impl GroupCoordinator {
         }
     }
 
-    /// Ends the session of a member, and the waits for its requests.
+    /// Cancels a member's session, rejoin and sync deadlines.
     pub(super) fn cancel_deadlines(&mut self, group: &GroupId, member: &MemberId) {
         for key in [Deadline::Member, Deadline::MemberJoin, Deadline::MemberSync] {
             self.deadlines.cancel(&key(group.clone(), member.clone()));
         }
     }
 
-    /// Sets how long a member has to give up its partitions, if it must. A classic member has a time to join again instead.
+    /// Starts or cancels a member's revocation timeout. A classic member has a rejoin timeout instead.
     pub(in crate::group) fn watch_revocation(
         &mut self,
         now: Now,
@@ -394,7 +395,7 @@ impl GroupCoordinator {
         member: MemberId,
     ) {
         let key = Deadline::Revocation(group.clone(), member);
-        // A static member that is away has nothing left to give up.
+        // A static member that has left temporarily has nothing to revoke.
         match known.filter(|it| {
             it.assignment.progress == MemberState::Unrevoked
                 && it.assignment.epoch != AWAY
@@ -408,7 +409,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Starts the sessions of the members that the log has.
+    /// Starts the sessions of the members loaded from the log.
     pub(in crate::group) fn begin_consumer_groups(&mut self, now: Now, effects: &mut Vec<Effect>) {
         let groups: Vec<Arc<ConsumerGroup>> = self.consumer_groups.values().cloned().collect();
         for group in groups {
@@ -429,7 +430,7 @@ impl GroupCoordinator {
 }
 
 impl Member {
-    /// Returns the machine from which the member joined.
+    /// Returns the host from which the member joined.
     pub(crate) fn client(&self) -> Arc<str> {
         machine(&self.details.client_host)
     }

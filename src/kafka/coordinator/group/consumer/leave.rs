@@ -11,7 +11,8 @@ use crate::prelude::*;
 use crate::records::consumer::{Assignment, ConsumerRecord, Owned, TargetEpoch};
 
 impl Draft<'_> {
-    /// Handles the last heartbeat of a member. A static one may leave for a while, and keeps its partitions.
+    /// Handles a heartbeat with which a member leaves. A static member may leave temporarily, and then keeps its
+    /// partitions.
     pub(super) fn leave(
         &mut self,
         body: &ConsumerGroupHeartbeatRequest,

@@ -1,8 +1,9 @@
-//! A group changes its protocol while it has members (`group.consumer.migration.policy`).
+//! Online migration of a group between the classic and the consumer protocol (`group.consumer.migration.policy`).
 //!
-//! The first member of the new protocol upgrades a classic group: its generation becomes the epoch, and its members keep
-//! their partitions. When the last one has left, the group is downgraded. Each conversion is one batch, which deletes the
-//! records of one protocol and writes those of the other. Until it is committed, requests and deadlines of the group wait.
+//! The first consumer-protocol member upgrades a classic group: its generation becomes the group epoch, and its members
+//! keep their partitions. When the last such member leaves, the group is downgraded. Each conversion is a single batch,
+//! which deletes the records of one protocol and writes those of the other. The group's requests and deadlines are
+//! queued until it is committed.
 
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 
@@ -28,13 +29,13 @@ use crate::{
     },
 };
 
-/// The ends of the refusals of an upgrade, as Kafka's clients show them.
+/// Reasons for rejecting an upgrade, worded as in Kafka's error messages.
 const MALFORMED: &str = "the embedded consumer protocol is malformed.";
 const CUSTOM_ASSIGNOR: &str = "an unsupported custom assignor is in use. Please refer to the \
     documentation or switch to a default assignor before re-attempting the upgrade.";
 
 impl GroupCoordinator {
-    /// Returns a classic group with members as a group of the new protocol.
+    /// Converts a non-empty classic group to a consumer group.
     pub(super) fn upgraded(&self, classic: &Group) -> Result<ConsumerGroup, Refusal> {
         let config = &self.config.consumer;
         let converted = if !config.migration.allows_upgrade() {
@@ -54,7 +55,7 @@ impl GroupCoordinator {
         })
     }
 
-    /// Replaces a classic group by its conversion, which is committed.
+    /// Replaces a classic group with the upgraded one, once the upgrade is committed.
     pub(super) fn upgrade_written(&mut self, now: Now, group: Arc<ConsumerGroup>) {
         let id = group.id.clone();
         if let Some(classic) = self.groups.remove(&id) {
@@ -70,7 +71,7 @@ impl GroupCoordinator {
         self.consumer_groups.insert(id, group);
     }
 
-    /// Replaces a group of the new protocol by its conversion, which is committed.
+    /// Replaces a consumer group with the downgraded one, once the downgrade is committed.
     pub(super) fn downgrade_written(
         &mut self,
         now: Now,
@@ -95,7 +96,8 @@ impl GroupCoordinator {
         }
     }
 
-    /// Handles a deadline of a classic group. During an upgrade it waits, because it could write the group again.
+    /// Handles a deadline of a classic group. During an upgrade it is queued, because it could rewrite the classic
+    /// group's record.
     pub(in crate::group) fn classic_deadline(
         &mut self,
         now: Now,
@@ -116,7 +118,7 @@ impl GroupCoordinator {
 }
 
 impl Turn<'_> {
-    /// Tells the members that wait for a rebalance to join again, because their group is being upgraded.
+    /// Fails pending JoinGroup and SyncGroup requests with REBALANCE_IN_PROGRESS, because the group is being upgraded.
     pub(super) fn interrupt(&mut self) {
         let error = ResponseError::RebalanceInProgress;
         let members = self.group.members.values_mut();
@@ -130,7 +132,7 @@ impl Turn<'_> {
 }
 
 impl ConsumerGroup {
-    /// Converts a classic group. Each member has, and shall have, what the last assignment gave it.
+    /// Converts a classic group. Each member's last assignment becomes both its current and its target assignment.
     fn of_classic(classic: &Group, image: &Image) -> Result<Self, &'static str> {
         let epoch = classic.generation.0;
         let mut group = ConsumerGroup::new(classic.id.clone());
@@ -169,7 +171,7 @@ impl ConsumerGroup {
         Ok(group)
     }
 
-    /// Returns the records that make a converted group.
+    /// Returns the records that create a converted group.
     pub(super) fn records(&self) -> Vec<ConsumerRecord> {
         let details = self
             .members
@@ -197,7 +199,7 @@ fn partitions_of(assignment: &Bytes, image: &Image) -> Result<Partitions, &'stat
         return Ok(partitions);
     }
     let assignment = read_assignment(assignment).ok_or(MALFORMED)?;
-    // The coordinator's assignors could not give the member these data again.
+    // Server-side assignors cannot reproduce a custom assignor's user data.
     if assignment.user_data.is_some_and(|data| !data.is_empty()) {
         return Err(CUSTOM_ASSIGNOR);
     }
@@ -244,7 +246,7 @@ impl Member {
         self.details.classic.is_some()
     }
 
-    /// Returns the member as a classic group has it, without its assignment.
+    /// Converts the member to a classic group member, without its assignment.
     fn to_classic(&self) -> MemberOfClassic {
         let details = self.details.clone();
         let classic = details.classic.unwrap_or_default();

@@ -1,18 +1,25 @@
-//! Groups of the new protocol (KIP-848, `group.protocol=consumer`).
+//! Consumer groups: the rebalance protocol of KIP-848 (`group.protocol=consumer`).
 //!
-//! Members send only heartbeats. Each says what the member reads and which partitions it has; each answer says what the
-//! member shall have. The coordinator assigns the partitions itself.
+//! Members send only heartbeats. A request carries the member's subscription and the partitions that it owns, and the
+//! response carries its assignment. The coordinator runs the assignor itself.
 //!
-//! A group has an epoch, which rises with each change of its members, subscriptions or topics. From that the coordinator
-//! makes a target assignment, and brings each member there on its own: the member first gives up what it shall not have
-//! any more, and gets its new partitions when their owners have given them up.
+//! The group epoch is bumped by every change of members, subscriptions or topic metadata. For each epoch the
+//! coordinator computes a target assignment, and reconciles each member towards it independently: the member first
+//! revokes the partitions that it loses, and gets new ones once their previous owners have revoked them.
 //!
-//! **Durability.** A heartbeat makes a `draft` of the group. The draft becomes the group once its records are
-//! committed. Until then all other inputs of the group wait (`change`), so that each sees the outcome of the one
-//! before. Heartbeats that change nothing are answered at once.
+//! **Durability.** A heartbeat modifies a `draft` of the group, which replaces the group once its records are
+//! committed. Until then all other inputs of the group are queued (`change`), so that each sees the outcome of the
+//! previous one. Heartbeats that change nothing need no append.
 //!
-//! Read in this order: `group` and `draft`, `heartbeat`, `epoch`, `reconcile`, `leave`, `patterns`, `change`,
-//! `inputs`. `classic` and `migration` are about groups with members of both protocols.
+//! | module | contents |
+//! |---|---|
+//! | `group`, `draft` | the state, and its working copy |
+//! | `request`, `heartbeat`, `leave`, `answer` | validating and handling ConsumerGroupHeartbeat |
+//! | `epoch`, `assignor`, `reconcile` | the target assignment, and each member's steps towards it |
+//! | `patterns`, `search` | subscriptions by regular expression |
+//! | `inputs`, `change` | dispatch, appends and queued inputs |
+//! | `classic`, `migration` | groups with members of both protocols |
+//! | `commit`, `describe`, `observed` | offset validation; ConsumerGroupDescribe; events |
 
 mod answer;
 mod assignor;

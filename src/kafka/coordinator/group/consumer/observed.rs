@@ -1,4 +1,4 @@
-//! The events by which a committed change of a group is observed.
+//! Derives events from the committed changes of a consumer group.
 
 use super::group::{AWAY, ConsumerGroup, Member};
 use crate::{
@@ -6,12 +6,12 @@ use crate::{
     records::consumer::{ConsumerRecord, Owned},
 };
 
-/// The groups of the new protocol in a log that another coordinator writes.
+/// Consumer groups reconstructed from a log that another coordinator writes.
 #[derive(Clone, Default, Debug)]
 pub struct LoggedGroups(BTreeMap<GroupId, ConsumerGroup>);
 
 impl LoggedGroups {
-    /// Applies the records that one batch has of a group. Returns what they change, unless they delete the group.
+    /// Applies one batch's records for a group. Returns the resulting events, or none if the batch deletes the group.
     pub fn apply(
         &mut self,
         id: &GroupId,
@@ -43,7 +43,8 @@ impl LoggedGroups {
 }
 
 impl ConsumerGroup {
-    /// Returns how far the group has come since `before`: to the assignment of its epoch, or a step towards it.
+    /// Returns the event for the group's progress since `before`: reconciliation has completed, or is still in
+    /// progress.
     pub(super) fn progress(&self, before: Option<&Self>, image: &Image) -> Option<GroupChange> {
         let epoch = self.epoch.epoch;
         let members = self.members.values().map(|member| member.client()).collect();
@@ -64,7 +65,7 @@ impl ConsumerGroup {
         })
     }
 
-    /// Returns why the group's epoch has begun.
+    /// Describes why the group epoch was bumped.
     pub(super) fn reason_of_epoch(&self, before: Option<&Self>) -> Arc<str> {
         let mut members = self.members.keys();
         let joined = members.find(|id| before.is_none_or(|it| !it.members.contains_key(*id)));
@@ -84,7 +85,8 @@ impl ConsumerGroup {
             || instance.is_some_and(|it| self.static_members.contains_key(it))
     }
 
-    /// True if all members have their targets. A static member that is away has its own if it has those partitions.
+    /// True if all members have reached their target assignments. A temporarily absent static member counts if its
+    /// assigned partitions equal its target.
     fn is_settled(&self) -> bool {
         let has_target = |member: &Member| {
             let target = self.targets.get(&member.id).into_iter().flat_map(|it| it.iter());
@@ -99,7 +101,7 @@ impl ConsumerGroup {
             })
     }
 
-    /// Returns these partitions of all members, each with its client. Those of deleted topics are left out.
+    /// Returns the partitions that `of` selects from each member, with the member's host. Deleted topics are omitted.
     fn holders(&self, image: &Image, of: fn(&Member) -> &Owned) -> Vec<(TopicPartition, Arc<str>)> {
         let mut holders = Vec::new();
         for member in self.members.values() {

@@ -1,13 +1,13 @@
 //! Subscriptions by regular expression.
 //!
-//! The coordinator keeps the topics that match. To find them may take long, so the shell does it, when the answer to a
-//! heartbeat asks for it. The topics are those that the sender of the heartbeat may describe.
+//! The coordinator stores the matching topics. Resolving them can be slow, so the shell does it when a heartbeat's
+//! result requests it. Only topics that the heartbeat's sender is authorised to describe are matched.
 
 use super::{answer::Refusal, draft::Draft, group::Member, search::FoundTopics};
 use crate::prelude::*;
 use crate::records::consumer::{ConsumerRecord, MatchingTopics};
 
-/// The shortest time between two searches for the topics of a group.
+/// Minimum interval between two resolutions of a group's regular expressions.
 pub(super) const SEARCH_PAUSE: Duration = Duration::from_secs(10);
 
 /// The change of a member's regular expression.
@@ -19,7 +19,7 @@ pub(super) enum PatternChange {
     Resolved,
 }
 
-/// The last search for topics, and the version of the metadata in which it looked.
+/// When the regular expressions were last resolved, and against which metadata version.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Search {
     at: Timestamp,
@@ -27,7 +27,7 @@ pub(super) struct Search {
 }
 
 impl Draft<'_> {
-    /// Notes a member's new regular expression. `before` is the member before this heartbeat.
+    /// Handles a change of a member's regular expression. `before` is the member before this heartbeat.
     pub(super) fn change_pattern(&mut self, before: &Member) -> Result<PatternChange, Refusal> {
         let old = before.pattern().cloned();
         let new = self.members.get(&before.id).and_then(|member| member.pattern()).cloned();
@@ -56,7 +56,7 @@ impl Draft<'_> {
         Some(Search { at: found.found_at, version: found.version })
     }
 
-    /// Returns the regular expressions of all members if their topics must be found again: some are not known, there are
+    /// Returns the regular expressions of all members if they are due to be resolved: some are unresolved, there are
     /// new topics, or `group.consumer.regex.refresh.interval.ms` has passed.
     pub(super) fn unresolved(&self, last: Option<Search>) -> Vec<StrBytes> {
         let patterns = self.members.values().filter_map(|member| member.pattern());
@@ -74,7 +74,7 @@ impl Draft<'_> {
         if is_due { patterns.into_iter().cloned().collect() } else { Vec::new() }
     }
 
-    /// Takes the topics that were found.
+    /// Stores the resolved topics, and bumps the group epoch if they changed.
     pub(super) fn take_topics(&mut self, found: FoundTopics) {
         let version = found.version;
         let found_at = self.around.now.timestamp();

@@ -5,21 +5,21 @@ use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use crate::prelude::*;
 use crate::records::consumer::{Assignment, MemberState, Owned, Partitions};
 
-/// Where a member shall come, and what its heartbeat says.
+/// The inputs of one reconciliation step: the member's target, and what its heartbeat reports.
 pub(super) struct Goal<'a> {
     /// The epoch of the target assignment.
     pub epoch: i32,
     pub target: &'a Partitions,
-    /// The topics that the member reads.
+    /// The member's subscribed topics.
     pub topics: &'a SortedSet<Uuid>,
     pub has_new_topics: bool,
-    /// The partitions that the member says it has; `None` if it did not say.
+    /// The partitions that the member reports as owned; `None` if the heartbeat omits them.
     pub owned: Option<&'a [TopicPartitions]>,
-    /// True for a partition that another member has, or has not given up yet.
+    /// True for a partition that another member owns or is still revoking.
     pub is_taken: &'a dyn Fn(Uuid, i32) -> bool,
 }
 
-/// Returns the member's next assignment, which may be the present one. `None` means that the member must join again.
+/// Returns the member's next assignment, which may equal the current one. `None` means that the member must rejoin.
 pub(super) fn advance(now: &Assignment, goal: &Goal<'_>) -> Option<Assignment> {
     let waits = now.progress == MemberState::Unrevoked && goal.still_owns(&now.revoking);
     let is_there = now.progress == MemberState::Stable && now.epoch == goal.epoch;
@@ -33,7 +33,7 @@ pub(super) fn advance(now: &Assignment, goal: &Goal<'_>) -> Option<Assignment> {
 }
 
 impl Goal<'_> {
-    /// True if the member has one of these partitions, or may have it.
+    /// True unless the member has reported that it owns none of these partitions.
     fn still_owns(&self, revoking: &Owned) -> bool {
         let Some(owned) = self.owned else { return true };
         owned.iter().any(|topic| {
@@ -42,7 +42,7 @@ impl Goal<'_> {
         })
     }
 
-    /// Takes back the partitions of topics that the member does not read any more. The rest follows with the next
+    /// Revokes the partitions of topics to which the member is no longer subscribed. Other changes follow with the next
     /// target assignment.
     fn drop_unread(&self, now: &Assignment) -> Assignment {
         let mut next = now.clone();
@@ -66,7 +66,7 @@ impl Goal<'_> {
         next
     }
 
-    /// Compares what the member has with what it shall have.
+    /// Computes the next step: first revoke the partitions outside the target, then assign those that are free.
     fn move_on(&self, now: &Assignment) -> Assignment {
         let shall_have = |topic: &Uuid, partition: &i32| {
             let target = self.target.get(topic).filter(|_| self.topics.contains(topic));

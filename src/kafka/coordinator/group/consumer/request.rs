@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{fields::fits_record, interface::Request, prelude::*};
 
-/// From this version on members choose their own ids.
+/// The first version in which clients generate their own member ids (KIP-1082).
 const OWN_ID_SINCE: i16 = 1;
 
 fn invalid(message: &str) -> Refusal {
@@ -73,7 +73,7 @@ fn check_assignor(
     Err(Refusal::new(ResponseError::UnsupportedAssignor, message))
 }
 
-/// True if all texts fit into the records of the group.
+/// True if all strings are short enough to be stored in the group's records.
 fn fits(request: &Request<ConsumerGroupHeartbeatRequest>) -> bool {
     let caller = &request.caller;
     let body = &request.body;

@@ -1,4 +1,4 @@
-//! The search for the topics that regular expressions match. It may take long, so it is outside of the coordinator.
+//! Resolves regular expressions to topics. This can be slow, so it runs outside the coordinator.
 
 use crate::prelude::*;
 
@@ -16,7 +16,7 @@ pub fn find_topics(
     topics: &[&TopicName],
 ) -> Vec<(StrBytes, SortedSet<TopicName>)> {
     let found = patterns.iter().map(|text| {
-        // An invalid one matches nothing. Only a log of another release can have one.
+        // An invalid pattern matches nothing. It can only come from a log written by another release.
         let pattern = Pattern::new(text);
         let topics = topics
             .iter()

@@ -1,4 +1,4 @@
-//! The assignor `simple`: every member has a partition, every partition a member, and few of them move.
+//! The `simple` assignor: every member gets a partition, every partition gets a member, and few partitions move.
 
 use crate::{prelude::*, records::consumer::Partitions};
 

@@ -1,4 +1,4 @@
-//! A share group as its records make it, and a group that an input is changing.
+//! The state of a share group, and the working copy that an input modifies.
 
 use kafka_protocol::messages::share_group_describe_response::{
     self as described, DescribedGroup, TopicPartitions,
@@ -27,7 +27,7 @@ pub(crate) struct ShareGroup {
     pub target: TargetEpoch,
     pub members: SortedMap<MemberId, Member>,
     pub states: States,
-    /// When the shell was last asked to initialize states. The log does not have that.
+    /// When the shell was last requested to initialise share partition state. Not persisted.
     pub initializing_since: Option<Instant>,
 }
 
@@ -106,7 +106,7 @@ impl ShareGroup {
     }
 }
 
-/// A group as an input wants to leave it, with the records that make it so.
+/// A working copy of a group, with the records written to it so far.
 pub(super) struct Draft<'a> {
     pub id: &'a GroupId,
     pub group: Arc<ShareGroup>,

@@ -29,7 +29,7 @@ pub fn is_member_id(id: &str) -> bool {
     (1..=36).contains(&id.len())
 }
 
-/// Makes the checks that do not depend on the group.
+/// Performs the validation that does not depend on the group.
 pub(super) fn check(caller: &Caller, body: &ShareGroupHeartbeatRequest) -> Result<(), Refusal> {
     if !is_member_id(&body.member_id) {
         return Err(ResponseError::InvalidRequest.into());
@@ -91,7 +91,7 @@ impl Draft<'_> {
             };
             self.write(ShareRecord::Assignment(id, Some(assignment)));
         } else if body.member_epoch != response.member_epoch {
-            // The member has missed the last answer.
+            // The member has missed the last response.
             response.assignment = Some(to_wire(&partitions));
         }
         Ok(ShareAnswer { heartbeat: response, ..self.initialize_missing() })
@@ -165,7 +165,7 @@ impl Draft<'_> {
         self.renew_epoch(true);
     }
 
-    /// Begins the next epoch if the group has changed, or if its topics have.
+    /// Bumps the group epoch if the group or the metadata of its topics has changed.
     pub(super) fn renew_epoch(&mut self, has_changed: bool) {
         let topics_hash = hash_of_topics(&self.group.topics(), self.image);
         if has_changed || topics_hash != self.group.epoch.topics_hash {
@@ -174,7 +174,7 @@ impl Draft<'_> {
         }
     }
 
-    /// Returns the partitions of the group's topics that have a state.
+    /// Returns the subscribed partitions whose share state is initialised.
     fn assignable(&self) -> Partitions {
         let topics = self.group.topics();
         let ids = topics.iter().filter_map(|name| Some(self.image.topic(name.as_str())?.id));
@@ -190,7 +190,7 @@ impl Draft<'_> {
             })
     }
 
-    /// Makes the target assignment for the group's epoch, unless it is there, or the last one is too young.
+    /// Computes the target assignment for the group epoch, unless it exists or the previous one is too recent.
     fn renew_target(&mut self, assignable: &Partitions) {
         let now = self.now.timestamp();
         let group = Arc::clone(&self.group);

@@ -1,4 +1,4 @@
-//! The decision about each input of a share group, and what follows once it is committed.
+//! Dispatches the inputs of a share group, and applies the resulting changes once they are committed.
 
 use kafka_protocol::messages::{
     list_groups_response::ListedGroup, share_group_describe_response::DescribedGroup,
@@ -82,7 +82,7 @@ impl GroupCoordinator {
         self.config.share.group.with(own)
     }
 
-    /// Checks that the group is a share group, or that the request may begin one.
+    /// Checks that the group is a share group, or that the request may create one.
     fn check_share_request(
         &self,
         id: &GroupId,
@@ -121,7 +121,7 @@ impl GroupCoordinator {
         Refusal::new(ResponseError::GroupIdNotFound, message)
     }
 
-    /// Appends a change. An answer without a change needs no append.
+    /// Appends a change. If it has no records, responds immediately.
     fn commit_share_change(
         &mut self,
         now: Now,
@@ -136,14 +136,14 @@ impl GroupCoordinator {
         }
         let records = change.records.iter().map(|record| record.encode(&change.id));
         let content = Content::Records(records.collect());
-        // From now on no group of another kind gets the name.
+        // Reserve the name now, so that no group of another type can take it.
         change.is_first = !self.share_groups.contains_key(&change.id);
         self.share_groups.entry(change.id.clone()).or_default();
         self.changes.begin(&change.id, self.writes.next_token());
         self.append(now, Write::ShareGroup(Box::new(change)), content, answer, effects);
     }
 
-    /// Makes a committed change take effect.
+    /// Applies a committed change.
     pub(in crate::group) fn share_change_written(
         &mut self,
         change: ShareChange,
@@ -162,7 +162,8 @@ impl GroupCoordinator {
         };
     }
 
-    /// Frees the name of a group whose first change was lost. Tries again to remove a member whose session has ended.
+    /// Handles a failed append: releases the name of a group that was being created, and retries the removal of an
+    /// expired member.
     pub(in crate::group) fn share_change_lost(&mut self, now: Now, change: ShareChange) {
         if change.is_first {
             self.share_groups.remove(&change.id);
@@ -187,7 +188,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Starts the sessions of the members that the log has.
+    /// Starts the sessions of the members loaded from the log.
     pub(in crate::group) fn begin_share_groups(&mut self, now: Now) {
         for (id, group) in self.share_groups.clone() {
             for member in group.members.keys() {
@@ -217,14 +218,14 @@ impl GroupCoordinator {
         Ok(group.describe(&self.metadata.image))
     }
 
-    /// Returns the partitions of which a share group has a state; `None` if there is no such share group.
+    /// Returns a share group's initialised partitions; `None` if there is no such group.
     pub fn share_partitions(&self, id: &str) -> Option<Partitions> {
         Some(self.share_groups.get(id)?.states.initialized.clone())
     }
 }
 
 impl Draft<'_> {
-    /// Writes nothing if it refuses the request.
+    /// Handles a request. Writes no records if it rejects it.
     fn decide(&mut self, request: &Request<ShareRequest>) -> Result<ShareAnswer, Refusal> {
         match &request.body {
             ShareRequest::Heartbeat(body) => return self.beat(&request.caller, body),
@@ -237,7 +238,7 @@ impl Draft<'_> {
                 return Ok(self.initialize(partitions.clone()));
             }
             ShareRequest::DeleteStates(topics) => return Ok(self.delete(topics.as_ref())),
-            // A member has come and gone since the states were deleted.
+            // A member joined and left after the states were deleted, and initialised new ones.
             ShareRequest::Delete
                 if self.group.states.names.len() > self.group.states.deleting.len() =>
             {

@@ -1,10 +1,10 @@
-//! The members of share groups (KIP-932), and their partitions.
+//! Membership and assignment of share groups (KIP-932).
 //!
-//! Members send heartbeats, as in `consumer`. But several members may have one partition, so none has to give up anything
-//! first: each gets its target assignment at its next heartbeat. A partition is assigned only when a share coordinator
-//! has a state of it for the group. The shell asks for these states, and reports back.
+//! Members send heartbeats, as in `consumer`. But a partition may be assigned to several members, so nothing needs to
+//! be revoked first: each member gets its target assignment at its next heartbeat. A partition is assigned only once a
+//! share coordinator has initialised its state for the group. The shell requests that initialisation and reports back.
 //!
-//! A change of a group takes effect once its records are committed, and the group's other inputs wait for that.
+//! A change takes effect once its records are committed, and the group's other inputs are queued until then.
 
 mod assignor;
 mod group;

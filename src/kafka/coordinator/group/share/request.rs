@@ -1,4 +1,4 @@
-//! The inputs of a share group, their answers, and the changes that they make.
+//! The inputs of a share group, their results, and the changes that they make.
 
 use super::group::ShareGroup;
 use crate::prelude::*;
@@ -10,13 +10,13 @@ use crate::{
 /// A request about one share group.
 #[derive(Clone, Debug)]
 pub enum ShareRequest {
-    /// A member's heartbeat. The answer names the partitions whose state the shell must initialize.
+    /// A member's heartbeat. The result lists the partitions whose state the shell must initialize.
     Heartbeat(ShareGroupHeartbeatRequest),
-    /// An operator wants to set the start of these partitions, for which the shell initializes their state again.
+    /// An operator resets the start offsets of these partitions, so the shell must reinitialise their state.
     Alter(Partitions),
-    /// Share coordinators have the state of these partitions now.
+    /// Share coordinators have initialised the state of these partitions.
     Initialized(Partitions),
-    /// An operator wants to delete the state of these topics, or of all. The answer names their partitions.
+    /// An operator deletes the state of these topics, or of all. The result lists their partitions.
     DeleteStates(Option<SortedSet<Uuid>>),
     /// Share coordinators have deleted the state of these topics.
     StatesDeleted(SortedSet<Uuid>),
@@ -24,17 +24,17 @@ pub enum ShareRequest {
     Delete,
 }
 
-/// The answer to a [`ShareRequest`].
+/// The result of a [`ShareRequest`].
 #[derive(Clone, PartialEq, Default, Debug)]
 pub struct ShareAnswer {
-    /// The answer to a heartbeat.
+    /// The response, if the request was a heartbeat.
     pub heartbeat: ShareGroupHeartbeatResponse,
     /// The partitions whose state the shell must initialize or delete.
     pub partitions: Partitions,
     /// The topics that the group had before a heartbeat. Their new partitions begin at offset 0, whatever
     /// `share.auto.offset.reset` says, so that the group misses none of their first records.
     pub known_topics: SortedSet<Uuid>,
-    /// The epoch of new states.
+    /// The state epoch with which to initialise the partitions.
     pub state_epoch: i32,
 }
 

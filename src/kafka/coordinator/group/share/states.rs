@@ -1,5 +1,6 @@
-//! The group's list of its share partitions. A partition is on the list before a share coordinator has its state, and
-//! until that state is deleted. So no state is left behind, whichever broker fails in between.
+//! Tracks which share partitions have state (`ShareGroupStatePartitionMetadata`). A partition is listed before a share
+//! coordinator initialises its state, and stays listed until that state is deleted, so no broker failure can leak
+//! state.
 
 use super::{group::Draft, request::ShareAnswer};
 use crate::prelude::*;
@@ -35,7 +36,7 @@ impl Draft<'_> {
         let mut states = self.group.states.clone();
         for (topic, numbers) in &partitions {
             states.deleting.remove(topic);
-            // A partition that has a state keeps it, even if the operator's new one is never written.
+            // An initialised partition stays initialised, even if the operator's reset is never written.
             let known = states.initialized.get(topic);
             let new = numbers.iter().filter(|it| known.is_none_or(|known| !known.contains(*it)));
             states.initializing.entry(*topic).or_default().extend(new.copied());
@@ -45,8 +46,7 @@ impl Draft<'_> {
         ShareAnswer { state_epoch: self.group.epoch.epoch, partitions, ..ShareAnswer::default() }
     }
 
-    /// Takes the partitions whose state is there now. The others are asked for again after
-    /// `group.share.initialize.retry.interval.ms`.
+    /// Marks partitions as initialised. The others are retried after `group.share.initialize.retry.interval.ms`.
     pub(super) fn initialized(&mut self, partitions: &Partitions) {
         let mut states = self.group.states.clone();
         for (topic, numbers) in partitions {

@@ -1,8 +1,9 @@
-//! Groups of the new protocol.
+//! Consumer groups (KIP-848).
 //!
-//! `topics t=2` creates topics with their numbers of partitions. `in a topics=t` is a member's heartbeat. It says what has
-//! changed: the topics, and the partitions that the member has (`owns=t-0`, or those of the last answer). `out a` leaves
-//! the group, `away a` leaves it for a while, and `found` brings the topics that regular expressions match.
+//! `topics t=2` creates topics with the given partition counts. `in a topics=t` is a member's heartbeat, which reports
+//! what has changed: its topics, and the partitions that it owns (`owns=t-0`, or by default those of the last
+//! response). `out a` leaves the group, `away a` leaves it temporarily, and `found` resolves regular expressions to
+//! topics.
 
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use proptest::{collection::vec, prelude::*};
@@ -19,12 +20,12 @@ use super::{
 /// The members of random runs.
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
-/// A member as it knows itself.
+/// A member's client-side state.
 #[derive(Default)]
 pub struct Consumer {
     pub epoch: i32,
     instance: Option<String>,
-    /// The partitions of the last answer that had some, if the member has not confirmed them yet.
+    /// The last assignment received, until the member has acknowledged it.
     assigned: Option<Vec<TopicPartitions>>,
     /// The partitions that the member has.
     has: SortedSet<(Uuid, i32)>,
@@ -114,7 +115,7 @@ impl Driver {
         });
     }
 
-    /// Brings the topics for which the last answer to this member asked.
+    /// Resolves the regular expressions that this member's last heartbeat requested.
     fn find(&mut self, who: &str) {
         let patterns = std::mem::take(&mut self.kind.consumers.get_mut(who).unwrap().unresolved);
         let image = Arc::clone(&self.kind.image);
@@ -167,7 +168,7 @@ fn owned(names: &str) -> Vec<TopicPartitions> {
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Beat(usize),
-    /// The member reads other topics from now on.
+    /// The member changes its subscription.
     Read(usize, &'static str),
     Leave(usize),
     Restart,

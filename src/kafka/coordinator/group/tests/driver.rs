@@ -1,7 +1,7 @@
-//! Plays a script to a coordinator and writes a transcript.
+//! Runs a script against a coordinator and writes a transcript.
 //!
-//! Clients remember their member id and generation as real ones do. A commit with `producer=7` is part of that producer's
-//! transaction, which `end 7 commit` or `end 7 abort` ends.
+//! Clients remember their member id and generation as real ones do. A commit with `producer=7` is part of that
+//! producer's transaction, which `end 7 commit` or `end 7 abort` ends.
 
 use std::convert::Infallible;
 
@@ -121,7 +121,7 @@ impl Kind for Groups {
 }
 
 impl Groups {
-    /// Updates the client's state from an answer.
+    /// Updates the client's state from a response.
     fn learn(&mut self, who: &str, response: &GroupResponse) {
         if let GroupResponse::ConsumerHeartbeat(beat) = response {
             return self.learn_assignment(who, beat);

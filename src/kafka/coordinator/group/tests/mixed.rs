@@ -7,7 +7,7 @@ use super::*;
 use super::{super::GroupState, driver::config};
 use crate::tests::replay;
 
-/// Classic members are `a` and `b`, those of the new protocol `x` and `y`. `b` and `y` are the same static member.
+/// Classic members are `a` and `b`, consumer-protocol members are `x` and `y`. `b` and `y` are the same static member.
 const INPUTS: [&str; 20] = [
     "join a",
     "join a v=3",
@@ -52,7 +52,7 @@ fn play(driver: &mut Driver, line: &str) {
     driver.play(&Input::parse(line).unwrap());
 }
 
-/// Checks that a coordinator which has only the log would answer the same.
+/// Checks that a coordinator loaded from the log has the same state.
 fn check_replay(driver: &Driver) {
     let live = &driver.coordinator;
     let mut replayed = GroupCoordinator::new(config());
@@ -64,7 +64,7 @@ fn check_replay(driver: &Driver) {
         coordinator.consumer_groups.get("g").filter(|group| !group.members.is_empty()).cloned()
     };
     assert_eq!(with_members(&replayed), with_members(live));
-    // The log does not have a classic rebalance that is under way.
+    // A classic rebalance in progress is not in the log.
     if live.groups.get("g").is_some_and(|group| group.state == GroupState::Stable) {
         assert_eq!(replayed.describe("g"), live.describe("g"));
     }

@@ -16,7 +16,7 @@ mod show;
 mod static_members;
 mod transactions;
 
-// The names that several of these files need.
+// Imports shared by the test modules.
 use kafka_protocol::messages::{
     join_group_request::JoinGroupRequestProtocol,
     leave_group_request::MemberIdentity,

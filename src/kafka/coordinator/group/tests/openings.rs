@@ -1,4 +1,4 @@
-//! The beginnings that several transcripts share. Each test checks its own again.
+//! Preambles shared by several transcripts. Every test that uses one also checks it.
 
 use super::*;
 
@@ -93,7 +93,7 @@ impl Driver {
         "#]])
     }
 
-    /// Another member joins. It shall have one of the partitions.
+    /// Another member joins, and its target is one of the partitions.
     pub fn with_two_consumers(self) -> Self {
         self.with_one_consumer().plays(expect![[r#"
             in b topics=t

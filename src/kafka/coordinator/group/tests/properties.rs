@@ -36,7 +36,7 @@ enum Step {
     EndTransaction(usize, &'static str),
     Fetch(usize, OffsetsVisible),
     Delete(usize),
-    /// The oldest append under way ends.
+    /// The oldest append in flight completes.
     Finish(Fate),
     /// Milliseconds.
     Tick(u64),
@@ -385,8 +385,8 @@ impl Bench {
     }
 }
 
-/// Returns a group's offset of `t-0` according to the log alone, or the error of a stable fetch. The last record counts
-/// that is outside of a transaction or whose transaction was committed. A tombstone removes everything before it.
+/// Returns a group's offset of `t-0` according to the log alone, or the error of a stable fetch. The last
+/// non-transactional or committed record wins. A tombstone removes everything before it.
 fn offset_by_log(log: &[Content], group: &str) -> Result<Option<i64>, ResponseError> {
     let (mut committed, mut open) = (None, Vec::new());
     for (place, content) in log.iter().enumerate() {
@@ -445,7 +445,7 @@ proptest! {
             coordinator.groups.keys().cloned().collect()
         };
         prop_assert_eq!(names(&replayed), names(&bench.coordinator));
-        // The log does not have a rebalance that is under way.
+        // A rebalance in progress is not in the log.
         for group in bench.coordinator.groups.values() {
             if matches!(group.state, GroupState::Stable | GroupState::Empty) {
                 let name = group.id.as_str();

@@ -1,4 +1,4 @@
-//! Text of the coordinator's effects. Member ids are shown as `client~n`, with `n` for the random part.
+//! Formats the coordinator's effects. Member ids are shown as `client~n`, with `n` for the random part.
 
 use kafka_protocol::messages::{
     describe_groups_response::DescribedGroup, leave_group_response::MemberResponse,

@@ -1,7 +1,7 @@
-//! Plays a script to a coordinator and writes a transcript.
+//! Runs a script against a coordinator and writes a transcript.
 //!
-//! Clients remember their producer id and epoch as real ones do. `!` are markers to send.
-//! A marker waits for `written PARTITION`, which may end with an error.
+//! Clients remember their producer id and epoch as real ones do. `!` are markers to send. A marker waits for `written
+//! PARTITION`, which may end with an error.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -22,7 +22,7 @@ pub fn config() -> TransactionConfig {
     BrokerConfig::from_settings(&settings).unwrap().transactions
 }
 
-/// Gives ids from 1000.
+/// Allocates ids from 1000.
 pub struct Ids(AtomicI64);
 
 impl Ids {
@@ -37,7 +37,7 @@ impl ProducerIdSource for Ids {
     }
 }
 
-/// Returns a coordinator of the present protocol.
+/// Returns a coordinator with the current protocol.
 pub fn coordinator() -> Driver {
     Driver::new(TransactionPolicy::default())
 }

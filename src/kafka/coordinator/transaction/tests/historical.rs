@@ -1,4 +1,4 @@
-//! Earlier behaviour, and the anomalies that it allows.
+//! Historical bugs, and the anomalies that they allow.
 
 use super::{super::policy::TransactionTimeoutAbort, *};
 

@@ -13,7 +13,7 @@ mod properties;
 mod records;
 mod show;
 
-// The names that several of these files need.
+// Imports shared by the test modules.
 use retrial_events::Event;
 use retrial_transcript::{Player, error_name, expect};
 

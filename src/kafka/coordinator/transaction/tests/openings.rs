@@ -1,4 +1,4 @@
-//! The beginnings that several transcripts share. Each test checks its own again.
+//! Preambles shared by several transcripts. Every test that uses one also checks it.
 
 use super::*;
 

@@ -2,7 +2,7 @@
 //!
 //! Two clients share each transactional id. Clients restart at any time. Appends and markers are slow or fail, the
 //! coordinator restarts or moves, and time jumps. Whatever happens, all partitions of a transaction must get the same
-//! outcome, which is also the one that its client was told.
+//! outcome, which is also the one reported to its client.
 
 use std::collections::VecDeque;
 
@@ -28,13 +28,13 @@ enum Step {
     Add(usize, usize),
     Commit(usize),
     Abort(usize),
-    /// The oldest append under way ends.
+    /// The oldest append in flight completes.
     Finish(Fate),
-    /// One of the markers under way ends.
+    /// One of the markers in flight completes.
     Mark(usize, Fate),
     /// Milliseconds.
     Tick(u64),
-    /// Another broker takes over. A part of the appends under way is in the log.
+    /// Another broker takes over. Some of the appends in flight are in the log.
     Crash(usize),
     Resign,
 }
@@ -42,9 +42,9 @@ enum Step {
 #[derive(Clone, Copy, PartialEq, Debug)]
 enum Fate {
     Done,
-    /// It is not done, and reported so.
+    /// The write does not happen, and an error is reported.
     Failed,
-    /// A marker is written, but the answer is lost.
+    /// A marker is written, but the response is lost.
     Unknown,
 }
 
@@ -88,7 +88,7 @@ struct Client {
     waiting: Option<RequestToken>,
     /// The number of its transaction in [`Bench::transactions`], once it has written.
     transaction: Option<usize>,
-    /// The outcome for which it has asked.
+    /// The outcome that it has requested.
     ending: Option<TransactionResult>,
 }
 
@@ -370,7 +370,7 @@ impl Bench {
         self.handle(TransactionCoordinator::handle_add_partitions, request);
     }
 
-    /// Ends the client's transaction, or asks again for the same outcome.
+    /// Ends the client's transaction, or retries with the same outcome.
     fn end(&mut self, client: usize, result: TransactionResult) {
         let known = &mut self.clients[client];
         let (Some(producer), None) = (known.producer, known.waiting) else { return };
@@ -418,7 +418,7 @@ impl Bench {
         }
     }
 
-    /// Lets everything under way succeed, until every transaction has timed out.
+    /// Completes everything in flight successfully, until every transaction has timed out.
     fn heal(&mut self) {
         for _ in 0..8 {
             while !self.appends.is_empty() || !self.markers.is_empty() {

@@ -1,4 +1,4 @@
-//! Text of the coordinator's effects. A producer is shown as `id:epoch`.
+//! Formats the coordinator's effects. A producer is shown as `id:epoch`.
 
 use kafka_protocol::messages::{
     describe_transactions_response::TransactionState as DescribedTransaction,

@@ -1,14 +1,14 @@
-//! The assignors by their names.
+//! Selection of an assignor by name.
 
 use super::{problem::Problem, range, spread, uniform};
 use crate::records::consumer::Partitions;
 
-/// An assignor that members can ask for by its name.
+/// A server-side assignor that members can request with `group.remote.assignor`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Assignor {
-    /// Each member gets as many partitions as the others, and keeps those that it has.
+    /// Balances the number of partitions per member, and moves as few as possible.
     Uniform,
-    /// Each member gets neighbouring partitions of each topic, so that topics with equal keys stay together.
+    /// Gives each member a contiguous range of each topic, so that co-partitioned topics stay together.
     Range,
 }
 
@@ -26,7 +26,7 @@ impl Assignor {
         Assignor::ALL.into_iter().find(|assignor| assignor.name() == name)
     }
 
-    /// Returns the partitions of each reader, in the order of the readers.
+    /// Returns each member's partitions, in the order of [`Problem::readers`].
     pub fn assign(self, problem: &Problem<'_>) -> Vec<Partitions> {
         match self {
             Assignor::Uniform if problem.is_homogeneous => uniform::assign(problem),

@@ -1,4 +1,4 @@
-//! The assignors of the coordinator, which share out the partitions among the members of a group.
+//! The server-side assignors, which distribute partitions among the members of a consumer group.
 
 mod choice;
 mod problem;

@@ -1,4 +1,4 @@
-//! The task of an assignor: members, and the partitions of the topics that they read.
+//! The input of an assignor: the members, and the partitions of their subscribed topics.
 
 use crate::{prelude::*, records::consumer::Partitions};
 
@@ -7,7 +7,7 @@ use crate::{prelude::*, records::consumer::Partitions};
 pub struct Reader<'a> {
     pub id: &'a MemberId,
     pub instance_id: Option<&'a str>,
-    /// The topics that the member reads; all of them exist.
+    /// The member's subscribed topics, all of which exist.
     pub topics: SortedSet<Uuid>,
     /// The member's part of the last target assignment.
     pub target: Partitions,
@@ -16,11 +16,11 @@ pub struct Reader<'a> {
 /// The members and the partitions to assign.
 #[derive(Clone, Debug)]
 pub struct Problem<'a> {
-    /// In the order of their ids.
+    /// Sorted by member id.
     pub readers: Vec<Reader<'a>>,
-    /// The number of partitions of each topic that a member reads.
+    /// The partition count of each subscribed topic.
     pub topics: SortedMap<Uuid, i32>,
-    /// True if all members read the same topics.
+    /// True if all members have the same subscription.
     pub is_homogeneous: bool,
 }
 

@@ -1,10 +1,10 @@
-//! The assignor `range` (`RangeAssignor`).
+//! The `range` assignor (`RangeAssignor`).
 
 use super::problem::{Problem, Reader};
 use crate::{prelude::*, records::consumer::Partitions};
 
-/// Cuts each topic into as many ranges as it has readers. The first ones have one partition more if it does not come
-/// out even.
+/// Splits each topic into one range per subscriber. If the partitions do not divide evenly, the first ranges get one
+/// more.
 pub(super) fn assign(problem: &Problem<'_>) -> Vec<Partitions> {
     let readers = &problem.readers;
     let mut assigned = vec![Partitions::new(); readers.len()];
@@ -28,7 +28,7 @@ pub(super) fn assign(problem: &Problem<'_>) -> Vec<Partitions> {
     assigned
 }
 
-/// Static members come first, by their instance ids. So they keep their ranges when they restart under another id.
+/// Static members sort first, by instance id, so that they keep their ranges when they restart with a new member id.
 fn rank<'a>(reader: &Reader<'a>) -> (bool, &'a str) {
     match reader.instance_id {
         Some(instance) => (false, instance),

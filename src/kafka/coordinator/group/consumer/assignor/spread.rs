@@ -1,4 +1,4 @@
-//! The assignor `uniform` for members that read different topics (`UniformHeterogeneousAssignmentBuilder`).
+//! The `uniform` assignor for members with different subscriptions (`UniformHeterogeneousAssignmentBuilder`).
 
 use std::{
     cmp::{Ordering, Reverse},
@@ -8,20 +8,20 @@ use std::{
 use super::problem::{Problem, give};
 use crate::{prelude::*, records::consumer::Partitions};
 
-/// How often the topics are balanced at most. A topic can unbalance others.
+/// Maximum number of balancing passes. Several are needed because balancing one topic can unbalance others.
 const ROUNDS: usize = 16;
 
-/// The work of one assignment.
+/// An assignment under construction.
 struct Work {
     assigned: Vec<Partitions>,
-    /// The number of partitions of each reader.
+    /// The number of partitions assigned to each member.
     loads: Vec<usize>,
-    /// The readers of each topic.
+    /// The subscribers of each topic.
     readers: SortedMap<Uuid, Vec<usize>>,
 }
 
-/// Members keep what they have. Free partitions go to the members with the fewest. Then members with many give
-/// partitions to those with few, topic by topic.
+/// Members keep their current partitions, and unassigned ones go to the least loaded members. Then, topic by topic,
+/// partitions move from the most loaded members to the least loaded.
 pub(super) fn assign(problem: &Problem<'_>) -> Vec<Partitions> {
     let mut work = Work::new(problem);
     let order = work.order(problem);
@@ -53,7 +53,7 @@ impl Work {
         Work { assigned, loads, readers }
     }
 
-    /// Returns the topics, first those with the most partitions for each reader.
+    /// Returns the topics in descending order of partitions per subscriber.
     fn order(&self, problem: &Problem<'_>) -> Vec<Uuid> {
         let mut topics: Vec<Uuid> = self.readers.keys().copied().collect();
         let size = |topic: &Uuid| {
@@ -69,7 +69,7 @@ impl Work {
         topics
     }
 
-    /// Returns the topic's readers, first those with the fewest partitions.
+    /// Returns the topic's subscribers, least loaded first.
     fn by_load(&self, topic: Uuid) -> Vec<usize> {
         let mut readers = self.readers[&topic].clone();
         readers.sort_by_key(|reader| (self.loads[*reader], *reader));
@@ -95,8 +95,7 @@ impl Work {
         self.loads[reader] += 1;
     }
 
-    /// Moves partitions of a topic until its readers have the same number, or as near as they can. Returns how many
-    /// moved.
+    /// Moves partitions of a topic until its subscribers' loads are as even as possible. Returns how many moved.
     fn balance(&mut self, topic: Uuid) -> usize {
         let readers = self.by_load(topic);
         let loads = readers.iter().enumerate().map(|(rank, reader)| (self.loads[*reader], rank));
@@ -119,7 +118,7 @@ impl Work {
         moved
     }
 
-    /// Takes the last partition of a topic from a reader.
+    /// Removes a member's highest-numbered partition of a topic.
     fn release(&mut self, topic: Uuid, reader: usize) -> Option<i32> {
         let partitions = self.assigned[reader].get_mut(&topic)?;
         let last = *partitions.last()?;
@@ -132,7 +131,7 @@ impl Work {
     }
 }
 
-/// Compares ids as Java does, for which their halves are signed.
+/// Compares ids as Java does, treating both halves as signed.
 fn compare_ids(one: Uuid, other: Uuid) -> Ordering {
     signed(one).cmp(&signed(other))
 }

@@ -1,4 +1,4 @@
-//! The promises of the assignors: each partition has one reader, the shares are even, and little moves.
+//! Properties of the assignors: each partition has one owner, the load is balanced, and assignments are sticky.
 
 use proptest::{collection::vec, prelude::*};
 
@@ -14,7 +14,7 @@ fn ids(count: usize) -> Vec<MemberId> {
     (0..count).map(|number| MemberId::from(format!("{number:03}"))).collect()
 }
 
-/// Members that read these topics each, and have no partitions yet.
+/// Builds members with these subscriptions and no partitions yet.
 fn problem<'a>(ids: &'a [MemberId], counts: &[i32], reads: &[Vec<u128>]) -> Problem<'a> {
     let readers = ids.iter().zip(reads).map(|(id, topics)| Reader {
         id,
@@ -44,7 +44,7 @@ fn shown(assigned: &[Partitions]) -> Vec<String> {
     assigned.iter().map(one).collect()
 }
 
-/// Checks that every partition has exactly one reader, and one that reads its topic.
+/// Checks that every partition has exactly one owner, which is subscribed to its topic.
 fn assert_complete(problem: &Problem<'_>, assigned: &[Partitions]) {
     assert_eq!(assigned.len(), problem.readers.len());
     let mut owned = SortedSet::new();

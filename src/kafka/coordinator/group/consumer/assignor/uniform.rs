@@ -1,16 +1,16 @@
-//! The assignor `uniform` for members that all read the same topics (`UniformHomogeneousAssignmentBuilder`).
+//! The `uniform` assignor for members that all have the same subscription (`UniformHomogeneousAssignmentBuilder`).
 
 use std::collections::BTreeSet;
 
 use super::problem::{Problem, give};
 use crate::{prelude::*, records::consumer::Partitions};
 
-/// The work of one assignment.
+/// An assignment under construction.
 struct Work {
     assigned: Vec<Partitions>,
     /// Partitions without an owner.
     free: Vec<(Uuid, i32)>,
-    /// Readers that may have more, each with the number.
+    /// Members below their quota, each with the number of partitions that it lacks.
     short: Vec<(usize, usize)>,
 }
 
@@ -52,7 +52,7 @@ fn unowned(problem: &Problem<'_>) -> Vec<(Uuid, i32)> {
 }
 
 impl Work {
-    /// Lets a reader keep at most `most` partitions of those that it has, and frees the others. Returns their number.
+    /// Keeps up to `most` of a member's current partitions and frees the rest. Returns the number kept.
     fn keep(&mut self, problem: &Problem<'_>, index: usize, most: usize) -> usize {
         let mut kept = Partitions::new();
         let mut count = 0;
