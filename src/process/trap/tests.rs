@@ -147,7 +147,7 @@ fn a_process_looks_at_foreign_files_itself_while_it_has_free_calls() {
     }
 }
 
-/// Lets Perl make a call a hundred times, and returns how many of these calls were held, and how many were quiet.
+/// Makes Perl issue a call 100 times, and returns how many were intercepted and how many took the fast path.
 fn held_and_quiet(number: i64, arguments: &str, terms: Option<Quiet>) -> (u64, u64) {
     let script = format!("syscall({number}, {arguments}) for 1..100");
     let mut perl = start("/usr/bin/perl", &["-e", &script], &[number]);

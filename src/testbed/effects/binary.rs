@@ -6,7 +6,7 @@ const SHORTEST_RUN: usize = 4;
 /// The magic byte and the schema id of the Schema Registry's framing.
 const FRAME: usize = 5;
 
-/// True unless the bytes are text.
+/// True unless the bytes are UTF-8 text without unusual control characters.
 pub(crate) fn is_binary(bytes: &[u8]) -> bool {
     str::from_utf8(bytes).is_err()
         || bytes.iter().any(|byte: &u8| byte.is_ascii_control() && !b"\t\r\n\x1b".contains(byte))
@@ -35,7 +35,7 @@ pub(crate) fn strings(bytes: &[u8]) -> Vec<(&'static str, &str)> {
     }
     let mut start = 0;
     for run in bytes.split(|byte| !is_printable(*byte)) {
-        // A byte of a long string may be mistaken for a prefix, so only a run that begins with a prefix is left out.
+        // A byte of a long string may be mistaken for a prefix, so a run is skipped only if it begins with a prefix.
         if run.len() >= SHORTEST_RUN && !is_covered[start..start + 2].contains(&true) {
             found.extend(printable(run).map(|text| ("run", text)));
         }
@@ -44,8 +44,8 @@ pub(crate) fn strings(bytes: &[u8]) -> Vec<(&'static str, &str)> {
     found
 }
 
-/// Returns the integers that can be read without a schema, each with a name for its position: the whole value as Kafka's
-/// serializers write it (without a name), the fields of Protobuf, or else the first field of Avro.
+/// Returns the integers that can be read without a schema, each with a name for its position: the whole value as
+/// Kafka's serializers write it (unnamed), the fields of a Protobuf message, or else the first field of an Avro record.
 pub(crate) fn integers(bytes: &[u8]) -> Vec<(String, i64)> {
     if matches!(bytes, [0, _, _, _] | [0, 0, 0, 0, 0, _, _, _]) {
         return vec![(

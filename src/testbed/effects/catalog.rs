@@ -1,4 +1,4 @@
-//! The index of a group's records: which record has which word in which field.
+//! An inverted index of a group's records, from each word to the records and fields that contain it.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -8,24 +8,24 @@ use rustc_hash::FxHashMap as HashMap;
 use crate::pattern::Mention;
 use crate::words::{KEY, Kind, Word, binary_numbers, name, words};
 
-/// The number of a record in a catalog. Redeliveries, resent records and copies in retry topics have the same number.
+/// The id of a record in a catalog. Redeliveries, resent records and copies in retry topics share the id.
 pub(crate) type Work = usize;
 
 /// One field of the records of one topic.
 pub(crate) struct Field {
     pub topic: usize,
     path: Vec<String>,
-    /// The number of records that have it, and the last of them.
+    /// The number of records that have this field, and the latest of them.
     records: usize,
     last: Option<Work>,
-    /// Whether two records have the same code in it, and the first other word that two have. These are kept apart, so
-    /// that two malformed records do not spoil a field of ids.
+    /// Whether a code occurs in this field of two records, and the first other word that does. They are tracked
+    /// separately so that two malformed records do not disqualify a field of ids.
     repeats_code: bool,
     repeated_other: Option<String>,
 }
 
 impl Field {
-    /// True if no two records have the same word of this kind in it.
+    /// True if no word of this kind occurs in this field of two records.
     pub fn is_unique(&self, kind: Kind) -> bool {
         !if kind == Kind::Code { self.repeats_code } else { self.repeated_other.is_some() }
     }
@@ -38,18 +38,18 @@ impl Field {
 /// The fields of one topic's records.
 #[derive(Default)]
 pub(crate) struct Topic {
-    /// The names that mean a record's id: `id`, and `order` and `orderid` for the topic `orders`.
+    /// The field names that denote a record's id: `id`, and for the topic `orders` also `order` and `orderid`.
     pub id_names: Vec<String>,
     records: usize,
     /// By path and position.
     fields: HashMap<(Vec<String>, String), usize>,
-    /// By the joined names of the path, so that `customer.id` is `customer_id`.
+    /// By concatenated path, so that `customer.id` equals `customer_id`.
     by_path: HashMap<String, Vec<usize>>,
     by_last_name: HashMap<String, Vec<usize>>,
 }
 
 impl Topic {
-    /// Returns the fields that a word of an effect is a copy of, going by the names under which it stands.
+    /// Returns the fields that a word of an effect was copied from, judging by its label.
     pub fn fields_called(&self, label: &[String]) -> &[usize] {
         let by_path = (0..label.len()).find_map(|outer| self.by_path.get(&label[outer..].concat()));
         by_path.map_or_else(
@@ -63,7 +63,8 @@ impl Topic {
         self.by_last_name.get(name).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the fields with the scenario's name for the id, or else the top-level fields that are named like an id.
+    /// Returns the fields with the id name that the scenario gives, or else the top-level fields that are named like an
+    /// id.
     pub fn id_fields(&self, id: Option<&str>) -> Vec<usize> {
         if let Some(fields @ [_, ..]) = id.map(|id| self.fields_named(id)) {
             return fields.to_vec();
@@ -77,7 +78,7 @@ impl Topic {
     }
 }
 
-/// The first record that has a word in a field.
+/// The first record in which a word occurs in a given field.
 #[derive(Clone, Copy)]
 pub(crate) struct Entry {
     pub field: usize,
@@ -99,7 +100,7 @@ impl Catalog {
     /// Adds a record that the catalog does not have yet.
     pub fn add(&mut self, topic: &Arc<str>, key: &[u8], value: &[u8]) -> Work {
         let work = self.contents.len();
-        // The copies let go of the fetch response around the record.
+        // Copying avoids keeping the whole fetch response alive.
         let value = Bytes::copy_from_slice(value);
         self.contents.push([Bytes::copy_from_slice(key), value.clone()]);
         self.add_value(&value, work);
@@ -114,7 +115,7 @@ impl Catalog {
                 Kind::Number => (word.path.clone(), numbers.to_string()),
                 Kind::Plain => continue,
             };
-            // The columns of CSV have no names, so they are counted.
+            // CSV columns have no names, so they are numbered.
             let is_column = word.is_first && word.path.is_empty() && !word.is_in_list;
             let position = if is_column { numbers.to_string() } else { position };
             numbers +=
@@ -125,7 +126,7 @@ impl Catalog {
         work
     }
 
-    /// Notes that a copy of a record has this value.
+    /// Registers the value of a record or of one of its copies.
     pub fn add_value(&mut self, value: &Bytes, work: Work) {
         self.by_value.entry(value.slice_ref(value.trim_ascii())).or_default().insert(work);
     }
@@ -146,7 +147,7 @@ impl Catalog {
         self.contents[work].iter().any(|content| String::from_utf8_lossy(content).contains(text))
     }
 
-    /// True if the effect has a code that is in a field in which two records are equal, such as a customer's number.
+    /// True if the effect contains a code from a non-unique field, such as a customer id.
     pub fn has_shared_code(&self, mention: &Mention) -> bool {
         let words = mention.words().into_iter().filter(|word| word.kind == Kind::Code);
         words
@@ -154,7 +155,8 @@ impl Catalog {
             .any(|it| !self.fields[it.field].is_unique(Kind::Code))
     }
 
-    /// Returns an id that several records have, if a word of the effect is in that field. `id` is the scenario's name for it.
+    /// Returns an id that several records share, if a word of the effect occurs in that id field. `id` is the
+    /// scenario's name for the field.
     pub fn shared_id(&self, mention: &Mention, id: Option<&str>) -> Option<&str> {
         let words = mention.words();
         words.iter().flat_map(|word| self.entries(&word.text)).find_map(|entry| {
@@ -164,8 +166,8 @@ impl Catalog {
         })
     }
 
-    /// True if two effects of a record differ in a plain word or in a code of the record, as its line items do. Numbers and
-    /// other codes may be new in each attempt: times, counters, UUIDs.
+    /// True if two effects of a record differ in a plain word or in one of the record's codes, as line items do.
+    /// Numbers and other codes are ignored, because timestamps, counters and UUIDs may differ between attempts.
     pub fn are_different_parts(&self, work: Work, one: &[Word], other: &[Word]) -> bool {
         let [one, other] = [one, other].map(|words| {
             let lasting = words.iter().filter(|word| match word.kind {
@@ -182,12 +184,12 @@ impl Catalog {
         self.by_word.get(word).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the record that has this value, if only one has it.
+    /// Returns the record with this value, if there is exactly one.
     pub fn with_value(&self, value: &[u8]) -> Option<Work> {
         self.by_value.get(value.trim_ascii()).filter(|all| all.len() == 1)?.first().copied()
     }
 
-    /// Returns the fields that are not unique and have the only word of an effect, if that word could be anything.
+    /// For an effect that is a single unlabelled number or plain word, returns the non-unique fields that contain it.
     pub fn repeating_fields(&self, mention: &Mention) -> BTreeSet<usize> {
         let [word] = &mention.words()[..] else { return BTreeSet::new() };
         let fields = self.entries(&word.text).iter().map(|entry| entry.field);

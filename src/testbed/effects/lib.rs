@@ -1,19 +1,21 @@
-//! Finds the records that a real program has processed, from the lines, records and calls that it puts out.
+//! Infers which records a real program has processed from its effects: printed lines, produced records and HTTP calls.
 //!
-//! The rule is documented for users at [`GroupPlan::effect`](retrial_plan::GroupPlan::effect). Its parts are:
+//! The rules are documented for users at [`GroupPlan::effect`](retrial_plan::GroupPlan::effect). [`Tracker`] is the
+//! entry point. The text of an effect is split into *words*. A word that mixes letters and digits, such as `order-3`,
+//! is a *code*: it is unlikely to equal a record's id by chance.
 //!
-//! | module | job |
+//! | module | contents |
 //! |---|---|
-//! | `pattern` | decides whether a line or a call is an effect, and cuts out the text that names records |
-//! | `words`, `binary` | split a record or an effect into words, each with the name of its field |
-//! | `catalog` | indexes the words of a group's records, and knows which fields are different in each record |
-//! | `rule` | looks up the words of an effect |
-//! | `rivals` | finds a second field of the effects that can be read as the id |
+//! | `pattern` | matches lines and calls, and extracts the text that identifies records |
+//! | `words`, `binary` | split a record or an effect into words, each labelled with its field |
+//! | `catalog` | indexes the words of a group's records, and tracks which fields are unique |
+//! | `rule` | looks up the words of an effect in the catalog |
+//! | `rivals` | detects a second field that could also be the id |
 //! | `wildcards` | compares the text that `{*}` matches in different lines |
-//! | `receipts` | knows which machine has received which record, and where |
-//! | `tracker` | follows records through members and retry topics, and returns the events |
+//! | `receipts` | tracks which machine has received which record, and at which offset |
+//! | `tracker` | follows records through members and retry topics, and returns history events |
 //!
-//! An effect that can be read in two ways is never attributed: it becomes [`Uncertain`](retrial_history::ProgramEvent::Uncertain).
+//! An ambiguous effect is never attributed: it becomes [`Uncertain`](retrial_history::ProgramEvent::Uncertain).
 
 mod binary;
 mod catalog;

@@ -1,4 +1,4 @@
-//! Matches lines and calls with the patterns of a scenario.
+//! Matches printed lines and HTTP calls against the effect patterns of a scenario.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use crate::binary::is_binary;
 use crate::wildcards::Skipped;
 use crate::words::{KEY, Kind, Word, is_joiner, kind, words};
 
-/// The placeholders and their expressions.
+/// The placeholders and their regular expressions.
 const PLACEHOLDERS: [(&str, &str); 8] = [
     ("*", ".*?"),
     ("record", ".+?"),
@@ -21,19 +21,19 @@ const PLACEHOLDERS: [(&str, &str); 8] = [
     ("offset", "[0-9]+"),
 ];
 
-/// The part of an effect that names records.
+/// The part of an effect that identifies records.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct Mention {
     pub key: Vec<u8>,
     pub texts: Vec<Vec<u8>>,
     pub place: Option<Place>,
-    /// True if the scenario says that it is a list of ids.
+    /// True if the pattern declares a list of ids with `{records}`.
     pub is_list: bool,
     /// The text of each `{*}`.
     pub skipped: Vec<Skipped>,
 }
 
-/// The place of a record, as far as an effect gives it.
+/// The topic, partition and offset of a record, as far as an effect states them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Place {
     pub topic: Option<String>,
@@ -42,7 +42,7 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// Reads `orders-0@17`.
+    /// Parses `orders-0@17`.
     pub fn read(word: &str) -> Option<Place> {
         let (partition, offset) = word.split_once('@')?;
         let (topic, partition) = partition.rsplit_once('-')?;
@@ -60,7 +60,7 @@ impl Mention {
         words(&self.key, Some(KEY)).into_iter().chain(texts).collect()
     }
 
-    /// True if the pattern has no placeholder that names a record.
+    /// True if the pattern has no placeholder that identifies a record.
     pub fn is_empty(&self) -> bool {
         self.key.is_empty() && self.texts.is_empty() && self.place.is_none()
     }
@@ -76,7 +76,7 @@ impl Mention {
     pub fn prose(&self) -> BTreeSet<String> {
         let mut depth = 0_usize;
         let texts = self.texts.iter().map(|text| String::from_utf8_lossy(text));
-        // Printed bytes are no prose.
+        // Skip binary data, whether raw or escaped.
         let texts: Vec<_> =
             texts.filter(|text| !is_binary(text.as_bytes()) && !text.contains("\\x")).collect();
         let text = texts.join(" ");
@@ -91,7 +91,7 @@ impl Mention {
             .collect()
     }
 
-    /// True if it gives only the ends of a batch: `order-3..order-7`.
+    /// True if it gives only the first and last id of a batch: `order-3..order-7`.
     pub fn has_range(&self) -> bool {
         self.texts.iter().any(|text| {
             text.windows(4).any(|it: &[u8]| {
@@ -114,12 +114,12 @@ pub(crate) struct Pattern {
 }
 
 impl Pattern {
-    /// Reads the pattern of a line.
+    /// Compiles the pattern of a line.
     pub fn of_line(text: &str) -> Result<Self, regex::Error> {
         Pattern::new(text.trim(), ".")
     }
 
-    /// Reads the pattern of a path, in which a placeholder stands for one segment at most.
+    /// Compiles the pattern of a URL path, in which a placeholder matches within one segment.
     pub fn of_path(text: &str) -> Result<Self, regex::Error> {
         Pattern::new(text.trim_end_matches('/'), "[^/]")
     }
@@ -178,13 +178,14 @@ impl Pattern {
         Some(mention)
     }
 
-    /// True if the line begins twice, because the beginning of another line was never ended.
+    /// True if the pattern's prefix occurs twice at the start, because an earlier line was left unterminated.
     pub fn begins_twice(&self, line: &str) -> bool {
         !self.start.is_empty()
             && line.strip_prefix(&self.start).is_some_and(|rest| rest.starts_with(&self.start))
     }
 
-    /// True if an unterminated line is the beginning of a match: it matches, or it ends before the first placeholder.
+    /// True if an unterminated line could be the start of a match: it matches, or it ends just before the first
+    /// placeholder.
     pub fn may_go_on(&self, line: &str) -> bool {
         line == self.start.trim_end() || self.whole.is_match(line)
     }
@@ -195,7 +196,7 @@ impl Pattern {
     }
 }
 
-/// Decodes a path, a query or a form.
+/// Percent-decodes a path, a query string or a form.
 pub(crate) fn url_decoded(text: &[u8]) -> Vec<u8> {
     let mut decoded = Vec::new();
     let mut rest = text;

@@ -1,7 +1,7 @@
-//! Which machine has received which record, and at which places.
+//! Tracks which machine has received which record, and at which offsets.
 //!
-//! A record may be at several places: twice in its log, or in a retry topic. An effect belongs to the earliest of them that
-//! the process has not dealt with yet.
+//! A record may exist at several offsets: duplicated in its log, or copied to a retry topic. An effect is attributed to
+//! the earliest of them that the process has not handled yet.
 
 use std::collections::BTreeSet;
 
@@ -13,27 +13,27 @@ use crate::catalog::Work;
 use crate::pattern::{Mention, Place};
 use crate::rule::Doubt;
 
-/// One start of a program.
+/// One run of a program on a machine.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Process {
     /// The machine on which it runs.
     pub machine: NodeName,
-    /// The number of the start.
+    /// The machine's start count, from 1.
     pub start: u32,
 }
 
-/// The last time that a machine received a record at one place.
+/// The latest delivery of a record to a machine from one offset.
 struct Receipt {
     delivery: Delivery,
     start: u32,
-    /// The effects that it has shown since.
+    /// The effects observed since that delivery.
     shown: BTreeSet<usize>,
     is_forwarded: bool,
 }
 
 /// The receipts of one record on one machine.
 struct Held {
-    /// The time of the first one.
+    /// The logical time of the first receipt.
     since: usize,
     times: usize,
     receipts: Vec<Receipt>,
@@ -52,7 +52,7 @@ pub(crate) struct Receipts {
 }
 
 impl Receipts {
-    /// Returns the number of receipts so far, which serves as their time.
+    /// Returns the number of receipts so far, which serves as a logical clock.
     pub fn time(&self) -> usize {
         self.time
     }
@@ -73,13 +73,14 @@ impl Receipts {
             shown: BTreeSet::new(),
             is_forwarded: false,
         });
-        // After a truncation another record has the place.
+        // After a truncation the offset holds a different record.
         let places = machine.by_offset.entry(delivery.offset).or_default();
         places.retain(|(_, earlier)| earlier.partition != delivery.partition);
         places.push((work, delivery.clone()));
     }
 
-    /// True if the machine had received the record at that time. An earlier process counts: it may have stored the record.
+    /// True if the machine had received the record by that time. An earlier process counts, since it may have stored
+    /// the record.
     pub fn had(&self, machine: &NodeName, work: Work, time: usize) -> bool {
         self.held(machine, work).is_some_and(|held| held.since <= time)
     }
@@ -89,7 +90,7 @@ impl Receipts {
         self.held(&by.machine, work).map_or(0, |held| held.times)
     }
 
-    /// Returns the places of a record in the order in which further effects belong to them.
+    /// Returns the deliveries of a record, in the order in which further effects are attributed to them.
     pub fn next_of(&self, by: &Process, work: Work, effect: Option<usize>) -> Vec<Delivery> {
         let receipts = self.held(&by.machine, work).into_iter().flat_map(|held| &held.receipts);
         let (open, done): (Vec<&Receipt>, Vec<&Receipt>) = receipts.partition(|it| {
@@ -100,7 +101,7 @@ impl Receipts {
         open.into_iter().chain(done.into_iter().rev()).map(|it| it.delivery.clone()).collect()
     }
 
-    /// Notes an effect of the record at this place.
+    /// Records that an effect was observed for this delivery.
     pub fn show(&mut self, by: &Process, work: Work, of: &Delivery, effect: usize) {
         let held = self.machines.get_mut(&by.machine).and_then(|it| it.by_work.get_mut(&work));
         for receipt in held.into_iter().flat_map(|held| &mut held.receipts) {
@@ -110,7 +111,7 @@ impl Receipts {
         }
     }
 
-    /// Notes that the work goes on with a copy of the record at this place.
+    /// Records that this delivery was forwarded, so the work continues with the copy.
     pub fn pass_on(&mut self, work: Work, of: &Delivery) {
         let held = self.machines.values_mut().filter_map(|it| it.by_work.get_mut(&work));
         for receipt in held.flat_map(|held| &mut held.receipts) {
@@ -122,7 +123,7 @@ impl Receipts {
         self.at(by, of.offset).find(|(_, delivery)| delivery == of).map(|(work, _)| *work)
     }
 
-    /// Returns the received records whose places a mention has.
+    /// Returns the received records that a mention identifies by offset.
     pub fn at_places(
         &self,
         by: &Process,
@@ -130,7 +131,7 @@ impl Receipts {
     ) -> Result<Vec<(Work, Delivery)>, Doubt> {
         if let Some(place) = &mention.place {
             let found: Vec<_> = self.at_place(by, place).collect();
-            // An offset without its partition may need the rest of the line.
+            // An offset without a partition may need the rest of the line to be unambiguous.
             return match found.len() {
                 0 => Err(Doubt::NoRecord),
                 1 => Ok(found),
@@ -145,7 +146,7 @@ impl Receipts {
             columns.extend(one.is_some().then(|| word.column()));
             found.extend(one);
         }
-        // A line may give both places of a record that is retried.
+        // A line may give both the original and the retry offset of a record.
         found.dedup_by(|(work, one), (other_work, other)| {
             work == other_work && one.partition != other.partition
         });

@@ -1,6 +1,6 @@
-//! Finds a second field of an effect that can be read as the record's id throughout a trial.
+//! Detects a second field of an effect that could also be the record's id throughout a trial.
 //!
-//! In `{"id": 7, "source": 8}`, `id` may be the output's own counter. No single effect shows this.
+//! In `{"id": 7, "source": 8}`, `id` may be the output's own counter. No single effect reveals this.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,15 +9,15 @@ use crate::pattern::Mention;
 use crate::rule::Named;
 use crate::words::{Kind, Word, name};
 
-/// One instance of an effect, and the records for which it has counted.
+/// One occurrence of an effect, and the records that it was attributed to.
 pub(crate) struct Instance<'i> {
     pub mention: &'i Mention,
     pub named: &'i Named,
 }
 
-/// Returns the name of such a field, and the first instance in which it names another record.
+/// Returns the name of such a field, and the first occurrence in which it identifies a different record.
 ///
-/// `read` looks up an instance as if the scenario had given this name as `id`.
+/// `read` looks up an occurrence as if the scenario had given this name as `id`.
 pub(crate) fn rival(
     catalog: &Catalog,
     instances: &[Instance<'_>],
@@ -53,7 +53,7 @@ fn works(named: &Named) -> BTreeSet<Work> {
     named.iter().map(|it| it.work).collect()
 }
 
-/// True if the word is a code that identifies one of the records. A code is not equal to an id by chance.
+/// True if the word is a code that identifies one of the records. A code does not match an id by chance.
 fn is_code_of(catalog: &Catalog, word: &Word, named: &Named) -> bool {
     word.kind == Kind::Code
         && catalog.entries(&word.text).iter().any(|entry| {
@@ -62,14 +62,14 @@ fn is_code_of(catalog: &Catalog, word: &Word, named: &Named) -> bool {
         })
 }
 
-/// True for a constant, and for numbers that are too small to tell this many records apart.
+/// True for a constant, and for numbers that are too small to distinguish this many records.
 fn is_quantity(values: &BTreeMap<usize, Vec<Word>>, records: usize) -> bool {
     let distinct: BTreeSet<&str> = values.values().flatten().map(|it| it.text.as_str()).collect();
     (distinct.len() == 1 && records > 1)
         || distinct.iter().all(|text| text.parse().is_ok_and(|it: usize| it <= records / 2))
 }
 
-/// True if one field of the records has all these values, as when each record refers to another.
+/// True if the values are all copies of one field of the records, as when each record refers to another.
 fn is_copied(
     catalog: &Catalog,
     instances: &[Instance<'_>],
@@ -87,7 +87,7 @@ fn is_copied(
     common.is_some_and(|fields| !fields.is_empty())
 }
 
-/// Returns a field's name as the effect writes it.
+/// Returns a field's name as the effect spells it.
 fn spelling(mention: &Mention, column: String) -> String {
     let text = String::from_utf8_lossy(&mention.texts.join(&b' ')).into_owned();
     let mut words = text.split(|it: char| !it.is_alphanumeric() && !"-_".contains(it));

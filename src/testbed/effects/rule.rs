@@ -1,10 +1,10 @@
-//! Decides which records the words of an effect name.
+//! Decides which records the words of an effect identify.
 //!
-//! Words count in this order, and the first kind that names a record decides:
-//! 1. codes (`order-3`), and other words that stand under the name of the id (`"id": 3`);
+//! The kinds of evidence are tried in this order, and the first that identifies a record wins:
+//! 1. codes (`order-3`), and other words labelled with the name of the id (`"id": 3`);
 //! 2. a record's whole value;
-//! 3. words under the name of another unique field, if the records have no field that is named like an id;
-//! 4. a word without a name, if the effect has nothing but words of that record.
+//! 3. words labelled with the name of another unique field, if no field of the records is named like an id;
+//! 4. an unlabelled word, if all words of the effect occur in that record.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,30 +12,30 @@ use crate::catalog::{Catalog, Entry, Topic, Work};
 use crate::pattern::Mention;
 use crate::words::{Kind, Word, is_joiner, kind, name, words};
 
-/// The most parts of a word among which an id is looked for.
+/// The most parts of a compound word that are searched for an id.
 const MOST_PARTS: usize = 16;
 
 /// Why an effect cannot be attributed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Doubt {
-    /// It has the id of no received record.
+    /// It contains no id of a received record.
     NoRecord,
-    /// It can be read in several ways.
+    /// It has several interpretations.
     Ambiguous,
-    /// It has one record's id several times, and may not mean that the work is repeated.
+    /// It contains one record's id several times, which may or may not mean duplicated work.
     Recurring,
 }
 
-/// The records that an effect names, in the order in which it first names them.
+/// The records that an effect identifies, in order of first mention.
 pub(crate) type Named = Vec<Naming>;
 
-/// One record that an effect names.
+/// One record that an effect identifies.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Naming {
     pub work: Work,
     pub times: usize,
-    /// True if it is known to be in a batch that many times. Otherwise an id may recur for another reason, as in the
-    /// items of one order.
+    /// True if the batch is known to contain the record that many times. Otherwise an id may recur for another reason,
+    /// as in the line items of an order.
     pub is_repeated: bool,
 }
 
@@ -45,25 +45,25 @@ impl Naming {
     }
 }
 
-/// How often an effect names each record.
+/// How often an effect mentions each record.
 type Counts = BTreeMap<Work, usize>;
 
-/// The records that one column of an effect names.
+/// The records that one column of an effect identifies.
 struct Batch {
     column: Vec<String>,
-    /// The fields of the records in which its words are.
+    /// The record fields in which the column's words occur.
     fields: BTreeSet<usize>,
     counts: Counts,
 }
 
-/// How much a word says about a record.
+/// How strongly a word identifies a record.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Evidence {
     Id,
     OtherField,
 }
 
-/// A word of an effect that a unique field of a record has.
+/// A word of an effect that occurs in a unique field of a record.
 struct Hit<'w> {
     word: &'w Word,
     entry: Entry,
@@ -138,8 +138,8 @@ impl Lookup<'_> {
         named.is_empty() || named.contains(&entry.field)
     }
 
-    /// Returns the word, or else the longest code in it that a record has: `order-3` in `invoice-order-3.pdf`. A number at
-    /// its end stands under the part before it.
+    /// Returns the word, or else the longest code within it that a record contains: `order-3` in `invoice-order-3.pdf`.
+    /// Failing that, a trailing number is labelled with the part before it.
     fn known_parts(&self, word: &Word) -> Vec<Word> {
         if word.kind != Kind::Code || self.entries(&word.text).next().is_some() {
             return vec![word.clone()];
@@ -189,7 +189,7 @@ impl Lookup<'_> {
         entries.into_iter().map(|entry| Hit { word, entry, evidence: Evidence::Id }).collect()
     }
 
-    /// Returns what it means that a number or a plain word equals a unique field; `None` if it may be chance.
+    /// Weighs the match of a number or plain word with a unique field; `None` if it may be a coincidence.
     fn evidence(&self, word: &Word, entry: Entry, is_list: bool) -> Option<Evidence> {
         let topic = self.topic(entry);
         let ids = topic.id_fields(self.id);
@@ -214,7 +214,8 @@ impl Lookup<'_> {
         }
     }
 
-    /// Returns the records on which the hits agree. A batch is several words under one name that one field has.
+    /// Returns the records on which the hits agree. A batch is several words with the same label that match the same
+    /// field.
     fn agreed(&self, hits: &[&Hit<'_>], words: &[Word]) -> Result<Batch, Doubt> {
         let mut by_word: BTreeMap<(&str, &[String]), Work> = BTreeMap::new();
         let mut readings: BTreeMap<(Vec<String>, usize), Counts> = BTreeMap::new();
@@ -248,7 +249,7 @@ impl Lookup<'_> {
                     named.entry(entry.work).or_insert(1);
                 }
             } else if word.kind == Kind::Number {
-                // A list with another number is no list of ids, and a number without a name may continue a batch.
+                // A list with an unmatched number is not a list of ids, and an unlabelled number may continue a batch.
                 let is_stray =
                     is_beside && word.is_in_list && !hits.iter().any(|hit| hit.word == word);
                 let is_nameless = !word.is_adjacent && (word.path.is_empty() || !word.is_first);
@@ -278,7 +279,8 @@ impl Lookup<'_> {
         ids
     }
 
-    /// Puts the records into the order of their words. The keys of a map keep the order in which they were received.
+    /// Sorts the records in order of mention. Records that are keys of a map keep the order in which they were
+    /// received.
     fn in_order(&self, batch: &Batch, words: &[Word], all: &[Word], is_list: bool) -> Named {
         let mut ids = self.ids(batch, words);
         let mut named = Vec::new();
@@ -297,7 +299,7 @@ impl Lookup<'_> {
         named.into_iter().map(|(_, naming)| naming).collect()
     }
 
-    /// Decides what it means that an effect has a record's id several times.
+    /// Interprets an effect that contains a record's id several times.
     fn recurring(
         &self,
         work: Work,
@@ -330,7 +332,8 @@ impl Lookup<'_> {
         Naming { work, times, is_repeated: is_spread && are_alike }
     }
 
-    /// Returns the record that a number or a plain word without a name identifies, if all other words are the record's too.
+    /// Returns the record that an unlabelled number or plain word identifies, if the record also contains all other
+    /// words.
     fn alone(&self, words: &[Word]) -> Result<Named, Doubt> {
         let mut works = BTreeSet::new();
         for word in words.iter().filter(|word| word.path.is_empty()) {
@@ -365,7 +368,7 @@ fn is_one_word(text: &[u8]) -> bool {
     matches!(&words(text, None)[..], [word] if word.text.as_bytes() == text.trim_ascii())
 }
 
-/// True if `label` is `name`, or its plural above a list.
+/// True if `label` is `name`, or is its plural and labels a list.
 fn is_called(word: &Word, label: &str, name: &str) -> bool {
     label == name || (word.is_in_list && label.strip_suffix('s') == Some(name))
 }

@@ -1,4 +1,4 @@
-//! Tests of the rule, with a tracker that gets records and effects as a trial would give them.
+//! Tests attribution by feeding a tracker records and effects as a trial would.
 
 use retrial_history::{Delivery, ProgramEvent, RecordId};
 use retrial_plan::{EffectPlan, TextTemplate, Visible};
@@ -37,7 +37,7 @@ fn at(topic: &str, offset: u64, record: RecordId) -> Delivery {
     }
 }
 
-/// Returns the events in short. An effect is the offset of its record, with the topic unless that is `orders`.
+/// Abbreviates events. An effect is shown as its record's offset, with the topic unless that is `orders`.
 fn short(events: impl IntoIterator<Item = ProgramEvent>) -> String {
     let place = |of: &Delivery| {
         format!("{}{}", of.partition.topic.as_str().replace("orders", ""), of.offset)
@@ -101,7 +101,7 @@ impl Group {
     }
 }
 
-/// Checks what each text names, each in a group of its own.
+/// Checks which records each text identifies, using a new group for each.
 #[track_caller]
 fn check(key: &str, value: &str, table: &[(&str, &str)]) {
     for (text, named) in table {
@@ -454,7 +454,7 @@ fn a_record_stays_the_same_work_through_retry_topics() {
     assert_eq!(group.send(1, 3, "retry", "", "try again"), UNKNOWN);
 }
 
-/// Returns the reason of the only doubt among the events.
+/// Returns the reason of the only `Uncertain` event.
 fn reason(events: impl IntoIterator<Item = ProgramEvent>) -> String {
     let reasons = events.into_iter().filter_map(|event| match event {
         ProgramEvent::Uncertain { reason, .. } => Some(reason.to_string()),

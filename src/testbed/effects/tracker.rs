@@ -23,14 +23,14 @@ const UNIQUE_ID: &str = "Put {uuid} into the record's value and into the effect"
 
 const ONE_EFFECT: &str = "Choose an effect that the program has once for each record, such as a line that it prints after the last part";
 
-/// A request to a service.
+/// An HTTP request to a simulated service.
 #[derive(Clone, Copy, Debug)]
 pub struct Call<'c> {
     /// The name of the service.
     pub service: &'c str,
     /// The method and the target: `POST /charges?order=3`.
     pub line: &'c str,
-    /// The body, decoded from its chunks.
+    /// The body, after removing any chunked transfer encoding.
     pub body: &'c [u8],
     /// True if the body is a URL-encoded form.
     pub is_form: bool,
@@ -45,20 +45,21 @@ enum Source {
 struct Effect {
     plan: EffectPlan,
     source: Source,
-    /// `plan.id` in the form of a field's name.
+    /// `plan.id`, normalised as a field name.
     id: Option<String>,
     has_matched: bool,
-    /// The words that its first line had beside the record's, and that line's text.
+    /// The words of its first line that are not from the record, and that line's text.
     prose: Option<(BTreeSet<String>, String)>,
     /// The text of each `{*}` in its first line, and that line.
     wording: Option<(Vec<Wording>, String)>,
-    /// For each record, the last instance that named only it: the machine, its number of receipts by then, and the text.
+    /// For each record, the last occurrence that identified only it: the machine, its receipt count at the time, and
+    /// the text.
     latest: HashMap<Work, (NodeName, usize, Mention)>,
     /// The first line or call that matched only in part.
     near_miss: Option<(NodeName, String)>,
 }
 
-/// The same for a record and its resent or redelivered copies.
+/// Identifies a record together with its resent or redelivered copies.
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum Identity {
     Numbered(Arc<str>, u64),
@@ -73,16 +74,16 @@ impl From<&RecordId> for Identity {
 
 /// A record that the group has sent.
 struct Output {
-    /// The received records that it names.
+    /// The received records that it identifies.
     of: Vec<(Work, Delivery)>,
-    /// True if it is an effect, and so no further way for the work to go.
+    /// True if it is an effect, which ends the work instead of forwarding it.
     is_effect: bool,
-    /// True until the history shows it as a copy.
+    /// True until its `Forwarded` events have been returned.
     is_pending: bool,
     attribution: Option<Attribution>,
 }
 
-/// A lookup by content. It is repeated at the end, when the catalog knows which fields are unique.
+/// A lookup by content. It is repeated at the end of the trial, when the catalog knows which fields are unique.
 struct Attribution {
     /// `None` for a copy.
     effect: Option<usize>,
@@ -105,18 +106,18 @@ pub struct Tracker {
     outputs: HashMap<RecordId, Output>,
     /// The topics from which a member has received a copy.
     retry_topics: BTreeSet<String>,
-    /// How often each record has shown each effect.
+    /// How often each effect was observed for each record.
     counts: HashMap<Work, Vec<usize>>,
     attributions: Vec<Attribution>,
-    /// The effects for which the history has a doubt already; `None` for copies.
+    /// The effects that have already been reported as uncertain; `None` for copies.
     doubted: BTreeSet<Option<usize>>,
 }
 
 impl Tracker {
-    /// Makes the tracker of a group that reads these topics.
+    /// Creates the tracker of a group that reads these topics.
     ///
     /// # Errors
-    /// Says what is wrong with a pattern.
+    /// Returns a message if a pattern is invalid.
     pub fn new(effects: &[EffectPlan], topics: Vec<String>) -> Result<Self, String> {
         Ok(Tracker {
             topics,
@@ -132,7 +133,7 @@ impl Tracker {
         })
     }
 
-    /// Notes a record that a process has received.
+    /// Handles a record that a process has received.
     pub fn received(
         &mut self,
         by: &Process,
@@ -166,7 +167,7 @@ impl Tracker {
         delivery.record.as_ref().map(|copy| self.forwarded(copy)).unwrap_or_default()
     }
 
-    /// Notes a record that a process has sent.
+    /// Handles a record that a process has sent.
     pub fn sent(
         &mut self,
         by: &Process,
@@ -203,7 +204,7 @@ impl Tracker {
                     Vec::new()
                 }
             }
-            // A program may also write the input of its only topic.
+            // A program with one topic may be producing its own input.
             Err(Doubt::NoRecord) if self.topics.len() == 1 => Vec::new(),
             Err(doubt) if is_read => {
                 let what =
@@ -214,7 +215,7 @@ impl Tracker {
         }
     }
 
-    /// Notes a whole line that a process has printed.
+    /// Handles a complete line that a process has printed.
     pub fn printed(&mut self, by: &Process, line: &str) -> Vec<ProgramEvent> {
         let line = line.trim();
         let patterns =
@@ -239,7 +240,7 @@ impl Tracker {
         events
     }
 
-    /// Notes the beginning of a line that a process never ended, because it was killed or the trial ended.
+    /// Handles a line that was left unterminated because the process was killed or the trial ended.
     pub fn cut_off(&mut self, line: &str) -> Vec<ProgramEvent> {
         self.effects
             .iter()
@@ -248,13 +249,13 @@ impl Tracker {
             .unwrap_or_default()
     }
 
-    /// Notes a call for which a service has done its work.
+    /// Handles a call that a service has executed.
     pub fn called(&mut self, by: &Process, call: Call<'_>) -> Vec<ProgramEvent> {
         let matches = self.match_call(by, call).into_iter();
         matches.flat_map(|(effect, mention)| self.observe(by, effect, mention, None)).collect()
     }
 
-    /// Notes a call that a service has rejected with this status.
+    /// Handles a call that a service has rejected with this HTTP status.
     pub fn rejected(&mut self, by: &Process, call: Call<'_>, status: u16) -> Vec<ProgramEvent> {
         let error: Arc<str> = format!("{} got {status}", call.line).into();
         let mut events = Vec::new();
@@ -267,7 +268,8 @@ impl Tracker {
         events
     }
 
-    /// Returns the doubts that show only when all records and effects are known, each with its machine.
+    /// Returns the `Uncertain` events that can be detected only once all records and effects are known, each with its
+    /// machine.
     pub fn finish(&mut self) -> Vec<(NodeName, ProgramEvent)> {
         let mut doubts: Vec<(Option<usize>, NodeName, String)> = Vec::new();
         for (number, effect) in self.effects.iter().enumerate() {
@@ -306,7 +308,7 @@ impl Tracker {
         events.collect()
     }
 
-    /// Returns a doubt and its machine if the scenario names no id, and a second field of the effect may be the id.
+    /// Returns a machine and a message if the scenario names no id and a second field of the effect could be the id.
     fn rival_id(&self, effect: usize) -> Option<(NodeName, String)> {
         if self.effects[effect].id.is_some() {
             return None;
@@ -327,8 +329,8 @@ impl Tracker {
         Some((all[first].machine.clone(), reason))
     }
 
-    /// Returns the first instance of an effect if a field that is no id explains all instances as well: an effect that
-    /// prints the numbers of customers must not count for the orders that have these numbers.
+    /// Returns the first occurrence of an effect if a non-id field explains all occurrences equally well. An effect
+    /// that prints customer numbers must not be attributed to the orders with those numbers.
     fn of_repeating_field(&self, effect: usize) -> Option<&Attribution> {
         let mut all = self.attributions.iter().filter(|it| it.effect == Some(effect));
         let first = all.next()?;
@@ -386,7 +388,7 @@ impl Tracker {
         Lookup { catalog: &self.catalog, id, is_received: &is_received }.named(mention)
     }
 
-    /// Returns the records that a mention names, by their places or else by their content.
+    /// Returns the records that a mention identifies, by offset or else by content.
     fn identify(
         &self,
         by: &Process,
@@ -402,7 +404,7 @@ impl Tracker {
         let time = self.receipts.time();
         let named = self.look_up(&by.machine, time, self.id(effect), mention);
         if !placed.is_empty() {
-            // The place may be another record's: `order-3, committed orders-0@4`.
+            // The offset may belong to another record: `order-3, committed orders-0@4`.
             let mut others = named.iter().flatten().map(|it| &it.work);
             let agrees = others.all(|work| placed.iter().any(|(placed, _)| placed == work));
             return if agrees { Ok((placed, None)) } else { Err(Doubt::Ambiguous) };
@@ -470,7 +472,8 @@ impl Tracker {
         events
     }
 
-    /// Doubts a line that says something else than the first one did: `charged order-3 failed` after `charged order-2`.
+    /// Reports a line as uncertain if its wording differs from the first line's: `charged order-3 failed` after
+    /// `charged order-2`.
     fn compare_prose(
         &mut self,
         effect: usize,
@@ -496,7 +499,7 @@ impl Tracker {
         self.doubt(Some(effect), reason)
     }
 
-    /// Doubts a line in which `{*}` hides that it may be no success. `events` are those of the line.
+    /// Reports a line as uncertain if `{*}` may hide a failure. `events` are those of the line.
     fn compare_skipped(
         &mut self,
         by: &Process,
@@ -534,7 +537,8 @@ impl Tracker {
         self.doubt(Some(effect), reason)
     }
 
-    /// Doubts a second effect for one delivery of a record, if it may be another part of the work and no repetition.
+    /// Reports a second effect for one delivery as uncertain if it may be another part of the work rather than a
+    /// duplicate.
     fn compare_parts(
         &mut self,
         by: &Process,
@@ -561,7 +565,7 @@ impl Tracker {
         self.doubt(Some(effect), reason)
     }
 
-    /// Counts an effect. Returns true if it is an alternative, or if the record now has all required effects once more.
+    /// Counts an effect. Returns true if it is an alternative, or if it completes another full set of required effects.
     fn completes(&mut self, work: Work, effect: usize) -> bool {
         let counts = self.counts.entry(work).or_insert_with(|| vec![0; self.effects.len()]);
         counts[effect] += 1;
@@ -571,7 +575,7 @@ impl Tracker {
             || required.all(|(_, count)| *count >= counts[effect])
     }
 
-    /// Returns the events that show a sent record as a copy, unless the history has them.
+    /// Returns the `Forwarded` events for a sent record, unless they have been returned before.
     fn forwarded(&mut self, copy: &RecordId) -> Vec<ProgramEvent> {
         let output = self.outputs.get_mut(copy).filter(|output| output.is_pending);
         let Some(output) = output else { return Vec::new() };
@@ -632,7 +636,7 @@ impl Tracker {
         self.doubt(Some(effect), reason)
     }
 
-    /// Returns the event for the first doubt about an effect.
+    /// Returns an `Uncertain` event, but only the first time for each effect.
     fn doubt(&mut self, effect: Option<usize>, reason: String) -> Vec<ProgramEvent> {
         let reason = format!("{reason}. See `retrial explain effect`").into();
         let event = ProgramEvent::Uncertain { about: Uncertainty::Effects, reason };
@@ -640,7 +644,7 @@ impl Tracker {
     }
 }
 
-/// The records that an effect names, and the lookup if it went by content.
+/// The records that an effect identifies, and the lookup if it was by content.
 type Identified = (Vec<(Work, Delivery)>, Option<Attribution>);
 
 impl Effect {

@@ -1,7 +1,8 @@
 //! Compares the text that `{*}` matches in the lines of one effect.
 //!
-//! Timestamps and the names of threads and loggers change from line to line and mean nothing. A word of failure, or an
-//! additional word before the pattern's own, may reverse the meaning: `ERROR not charged 4` beside `INFO charged 3`.
+//! Timestamps, thread names and logger names vary between lines and are irrelevant. But a word that indicates failure,
+//! or an extra word before the pattern's own, may reverse the meaning: compare `ERROR not charged 4` with `INFO charged
+//! 3`.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +14,7 @@ const FAILURES: [&str; 9] =
 #[derive(Clone, Debug)]
 pub(crate) struct Skipped {
     pub text: String,
-    /// True if the pattern goes on with a word in lower case, as in the middle of a sentence.
+    /// True if the pattern continues with a lower-case word, as in the middle of a sentence.
     pub is_before_word: bool,
 }
 
@@ -29,7 +30,7 @@ pub(crate) struct Wording {
 }
 
 impl Wording {
-    /// Reads the text. Words for which `is_data` is true come from the record, and say nothing about the work.
+    /// Analyses the text. Words for which `is_data` is true come from the record and are ignored.
     pub fn new(skipped: &Skipped, is_data: impl Fn(&str) -> bool) -> Self {
         let words = skipped.text.split(|it: char| !it.is_alphanumeric() && !"-_.".contains(it));
         let mut words: BTreeSet<String> = words
@@ -57,7 +58,7 @@ impl Wording {
         }
     }
 
-    /// True if one of the two lines may mean something else than the other.
+    /// True if the two lines may differ in meaning.
     pub fn differs(&self, other: &Wording) -> bool {
         let longer = if self.length > other.length { self } else { other };
         self.negations != other.negations

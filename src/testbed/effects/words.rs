@@ -1,7 +1,7 @@
-//! Splits a key, a value or an effect into words, each with the name of its field.
+//! Splits a key, a value or an effect into words, each labelled with the name of its field.
 //!
-//! One lenient reader serves JSON, the printed objects of most languages, `name=value` pairs and prose, so a field is the
-//! same whether a program copies it, encodes it again or logs it.
+//! One lenient parser handles JSON, the printed objects of most languages, `name=value` pairs and prose. A field is
+//! therefore recognised whether a program copies it, re-encodes it or logs it.
 
 use std::{iter::Peekable, sync::LazyLock};
 
@@ -9,7 +9,7 @@ use regex::bytes::{Captures, Regex};
 
 use crate::binary::{integers, is_binary, strings};
 
-/// The name of the field that a record's key is.
+/// The field name given to a record's key.
 pub(crate) const KEY: &str = "key";
 
 const UUID_LENGTH: usize = 36;
@@ -32,24 +32,23 @@ pub(crate) enum Kind {
 pub(crate) struct Word {
     pub text: String,
     pub kind: Kind,
-    /// The names of the fields around it, outermost first.
+    /// The names of the enclosing fields, outermost first.
     pub path: Vec<String>,
     /// True for the first word of a field or of a list's element.
     pub is_first: bool,
     pub is_in_list: bool,
-    /// True for a key of a map or a member of a set, whose order means nothing.
+    /// True for a key of a map or a member of a set, whose order is arbitrary.
     pub is_unordered: bool,
-    /// Identifies the element that it is part of, in the outermost list around it.
+    /// The element of the outermost enclosing list that it belongs to.
     pub element: Option<usize>,
     /// The last plain word before it in its field: `order` in `order 7 8`.
     pub after: Option<String>,
-    /// True if no other word stands between `after` and this one.
+    /// True if it directly follows `after`.
     pub is_adjacent: bool,
 }
 
 impl Word {
-    /// Returns the names under which the word stands. In prose, a word stands under the one before it; the
-    /// second number in `id=3 4` stands under none.
+    /// Returns the word's label. In prose, the preceding word is the label; the second number in `id=3 4` has none.
     pub fn label(&self) -> Vec<String> {
         if !self.is_first && !self.is_adjacent {
             return Vec::new();
@@ -59,12 +58,12 @@ impl Word {
         label
     }
 
-    /// Returns the names that all ids of a batch have in common.
+    /// Returns the label that all ids of a batch share.
     pub fn column(&self) -> Vec<String> {
         self.path.iter().chain(&self.after).cloned().collect()
     }
 
-    /// Returns the word with `#` for everything that counts or is random: `order-#`.
+    /// Returns the word with `#` in place of counters and random parts: `order-#`.
     pub fn shape(&self) -> String {
         let parts = self.text.split(is_joiner).map(|part| {
             let stem = part.trim_end_matches(|letter: char| letter.is_ascii_digit());
@@ -82,7 +81,7 @@ impl Word {
     }
 }
 
-/// Returns a field's name without case and separators, so that `order_id` and `orderId` are the same.
+/// Normalises a field name by dropping case and separators, so that `order_id` equals `orderId`.
 pub(crate) fn name(text: &str) -> String {
     text.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }
@@ -116,7 +115,7 @@ pub(crate) fn words(bytes: &[u8], field: Option<&str>) -> Vec<Word> {
     let below = |name: &str| [&path[..], &[name.to_owned()]].concat();
     let mut all = Vec::new();
     for (encoding, text) in strings(&bytes) {
-        // Strings have no names, so their words are told apart by their shapes.
+        // These strings have no field names, so their words are distinguished by shape.
         let words = read(text, below(encoding)).into_iter();
         all.extend(words.map(|word| Word {
             is_first: word.is_first && word.path.len() > path.len() + 1,
@@ -126,7 +125,7 @@ pub(crate) fn words(bytes: &[u8], field: Option<&str>) -> Vec<Word> {
     all
 }
 
-/// Returns the integers in a record's binary key or value. They do not serve for effects, whose schema is another one.
+/// Returns the integers in a record's binary key or value. Not used for effects, which have a different schema.
 pub(crate) fn binary_numbers(bytes: &[u8], field: Option<&str>) -> Vec<Word> {
     let numbers = if is_binary(bytes) { integers(bytes) } else { Vec::new() };
     let words = numbers.into_iter().flat_map(|(name, number)| {
@@ -136,7 +135,8 @@ pub(crate) fn binary_numbers(bytes: &[u8], field: Option<&str>) -> Vec<Word> {
     words.collect()
 }
 
-/// Replaces the escapes of JSON and of printed bytes, which would join the next word: `\n`, `\u00e9`, `\x07`.
+/// Decodes the escapes of JSON and of printed byte strings, which would otherwise merge with the next word: `\n`,
+/// `\u00e9`, `\x07`.
 fn unescape(bytes: &[u8]) -> Vec<u8> {
     static ESCAPE: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r"\\(?:\\|[nrt]|x[0-9a-fA-F]{2}|u[0-9a-fA-F]{4})").expect("a valid expression")
@@ -176,7 +176,7 @@ fn is_uuid(text: &str) -> bool {
         })
 }
 
-/// Returns the words, and the punctuation that gives them a structure. A UUID is a word wherever it stands.
+/// Returns the words and the structural punctuation. A UUID is always a word of its own.
 fn tokens(mut text: &str) -> Vec<Token<'_>> {
     let mut all = Vec::new();
     while let Some(first) = text.chars().next() {
@@ -186,14 +186,14 @@ fn tokens(mut text: &str) -> Vec<Token<'_>> {
         } else if "[]{},;&:=\"'".contains(first) {
             all.push(Token::Sign(first));
         }
-        // A joiner after a word, as before a UUID, is no minus sign.
+        // A joiner after a word, as before a UUID, is not a minus sign.
         let rest = &text[length.max(first.len_utf8())..];
         text = if length > 0 { rest.trim_start_matches(is_joiner) } else { rest };
     }
     all
 }
 
-/// Returns the length of the word with which the text begins. Times and places are one word: `12:30`, `orders-0@17`.
+/// Returns the length of the first word. A time or an offset is a single word: `12:30`, `orders-0@17`.
 fn word_length(text: &str) -> usize {
     let starts_uuid = |at: usize| text.get(at..at + UUID_LENGTH).is_some_and(is_uuid);
     if starts_uuid(0) {
@@ -219,7 +219,7 @@ fn word_length(text: &str) -> usize {
     length
 }
 
-/// An object or a list that is being read.
+/// An object or a list that is being parsed.
 struct Scope {
     path: Vec<String>,
     is_list: bool,
@@ -249,7 +249,7 @@ fn read(text: &str, path: Vec<String>) -> Vec<Word> {
             }
             Token::Word(text) => all.push(run.next(text, &scope)),
             Token::Sign('"' | '\'' | ':' | '=') => {}
-            // A list without brackets goes on under its name: `orders: order-1, order-2`.
+            // A list without brackets keeps its label: `orders: order-1, order-2`.
             Token::Sign(',') => {
                 run.has_word &= run.field.is_some();
                 run.plain = None;

@@ -1,7 +1,7 @@
-//! Computes a fingerprint of a history: histories with the same fingerprint are the same.
+//! Computes the digest of a history, by which two runs are compared.
 //!
-//! The world's digest covers only what crosses the seam. This one covers the events of clients, brokers and
-//! applications, so it also shows a difference that leaves every packet alike.
+//! The simulator's own digest covers only I/O. This one covers the events of clients, brokers and applications, so it
+//! also detects a difference that leaves every packet unchanged.
 
 use std::hash::{Hash, Hasher};
 
@@ -9,10 +9,10 @@ use xxhash_rust::xxh3::Xxh3;
 
 use super::History;
 
-/// Number of bytes gathered before they are hashed, because most input comes word by word.
+/// Input is buffered up to this many bytes before hashing, because most of it arrives as single integers.
 const CHUNK: usize = 4 << 10;
 
-/// Hasher that takes numbers as little-endian words of fixed width, so that the result is the same on any machine.
+/// A hasher that encodes integers as fixed-width little-endian, so that the result is the same on every platform.
 struct Portable {
     hash: Xxh3,
     gathered: Vec<u8>,
@@ -66,7 +66,7 @@ impl Hasher for Portable {
 }
 
 impl History {
-    /// Returns the fingerprint of every event. `seed` stands for everything that is not in the history.
+    /// Returns the digest of all events. `seed` mixes in whatever the history does not contain.
     pub fn digest(&self, seed: u128) -> u128 {
         let mut hasher = Portable { hash: Xxh3::new(), gathered: Vec::with_capacity(CHUNK) };
         seed.hash(&mut hasher);

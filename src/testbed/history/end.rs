@@ -1,4 +1,4 @@
-//! Events of the end: a client reads everything back after the drain.
+//! The events that record the final state, which a client reads back after the drain phase.
 
 use std::sync::Arc;
 
@@ -19,29 +19,29 @@ pub struct TransactionalBatch {
     pub marker: Option<TransactionResult>,
 }
 
-/// A part of the cluster's state at the end.
+/// A part of the cluster's final state.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 #[allow(missing_docs)]
 pub enum FinalEvent {
     /// A partition's log: its bounds and all its records.
     Log { partition: TopicPartition, start: Offset, end: Offset, records: Vec<LoggedRecord> },
-    /// All transactional batches of a partition's log, in order, and its end for consumers with `read_committed`.
+    /// All transactional batches of a partition's log, in order, and its last stable offset.
     Transactions {
         partition: TopicPartition,
         batches: Vec<TransactionalBatch>,
         last_stable: Offset,
     },
-    /// The partition's log could not be read back, because no broker may lead it until an operator elects one.
+    /// The partition's log could not be read back, because it stays leaderless until an operator forces an election.
     Leaderless { partition: TopicPartition },
     /// The group's committed offset, if it has one.
     Committed { group: Arc<str>, partition: TopicPartition, offset: Option<Offset> },
-    /// The group's state by Kafka's name: `Stable`, `Empty`, `PreparingRebalance`, ...
+    /// The group's state as Kafka names it: `Stable`, `Empty`, `PreparingRebalance`, ...
     Group { group: Arc<str>, state: Arc<str> },
 }
 
 impl FinalEvent {
-    /// Returns the partition of an event that is about one.
+    /// Returns the partition that the event concerns, if any.
     pub fn partition(&self) -> Option<&TopicPartition> {
         match self {
             FinalEvent::Log { partition, .. }

@@ -1,4 +1,4 @@
-//! Defines the events of a history: what happened, when, where, and because of what.
+//! The events of a history: what happened, when, on which machine, and what caused it.
 
 use std::{fmt, sync::Arc};
 
@@ -22,7 +22,7 @@ impl fmt::Display for EventId {
     }
 }
 
-/// One thing that happened on one machine.
+/// An event on one machine.
 #[derive(Clone, PartialEq, Hash, Debug, Serialize)]
 #[allow(missing_docs)]
 pub struct Event {
@@ -30,17 +30,17 @@ pub struct Event {
     /// Virtual time, nanoseconds since the trial began.
     pub at: u64,
     pub node: NodeName,
-    /// `None` only for the first event of a machine that nothing else caused.
+    /// `None` only for a machine's first event, if nothing else caused it.
     pub cause: Option<EventId>,
     pub kind: EventKind,
 }
 
-/// Families of events. Those of brokers and clients are `retrial_events`; the others are the testbed's own.
+/// The families of events. Those of brokers and clients come from `retrial_events`; the rest are the testbed's own.
 #[derive(Clone, PartialEq, Hash, Debug, Serialize)]
 #[serde(tag = "about", rename_all = "kebab-case")]
 #[allow(missing_docs)]
 pub enum EventKind {
-    /// An act of the trial's driver.
+    /// An action of the trial's driver.
     Trial(TrialEvent),
     /// A start, a stop or a fault of the machine.
     Machine(MachineEvent),
@@ -51,19 +51,19 @@ pub enum EventKind {
         #[serde(flatten)]
         change: LogChange,
     },
-    /// A change of the machine's replica of the partition, if it has several.
+    /// A change in the machine's replica of a replicated partition.
     Replica {
         partition: TopicPartition,
         #[serde(flatten)]
         change: ReplicaChange,
     },
-    /// Committed metadata of the controller, reported once, by the first broker that read it.
+    /// A committed metadata change, reported once by the first broker that read it.
     Partition {
         partition: TopicPartition,
         #[serde(flatten)]
         change: PartitionChange,
     },
-    /// Committed metadata, too.
+    /// A committed metadata change that is not about a single partition.
     Cluster(ClusterEvent),
     Group {
         group: Arc<str>,
@@ -97,7 +97,7 @@ impl From<retrial_events::Event> for EventKind {
     }
 }
 
-/// Makes each family a kind of event, and lets a kind of event be asked for it.
+/// Generates a `From` conversion and an accessor for each family of events.
 macro_rules! families {
     ($($family:ident($event:ty) $ask:ident)* ; $($change:ident($of:ident: $name:ty, $what:ty) $ask_of:ident)*) => {
         $(impl From<$event> for EventKind {
@@ -142,12 +142,12 @@ families! {
 }
 
 impl EventKind {
-    /// True if a client or its program got the error of this name.
+    /// True if a client or its program got the error with this name.
     pub fn is_error(&self, wanted: &str) -> bool {
         matches!(self.client(), Some(ClientEvent::Error { name, .. }) if **name == *wanted)
     }
 
-    /// Returns the partition and the new end of a log whose end has moved.
+    /// Returns the partition and its new log end offset, if the event moved it.
     pub fn log_end(&self) -> Option<(&TopicPartition, Offset)> {
         use LogChange::{Appended, Recovered, Replicated, Restarted, Truncated};
         let (partition, change) = self.log()?;
@@ -174,7 +174,7 @@ impl EventKind {
         matches!(self.machine(), Some(MachineEvent::Stopped { .. }))
     }
 
-    /// Returns the partition of an event that is about one.
+    /// Returns the partition that the event concerns, if any.
     pub fn partition(&self) -> Option<&TopicPartition> {
         match self {
             EventKind::Log { partition, .. }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 macro_rules! kinds {
     ($($kind:ident $one:literal $words:literal)*) => {
-        /// A kind of fault. Digests hash its position, so a new kind comes last.
+        /// A kind of fault. Digests hash the discriminant, so new kinds must be added at the end.
         #[derive(
             Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize,
         )]

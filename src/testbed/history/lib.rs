@@ -1,8 +1,21 @@
-//! Records what happened in a trial: the only thing that checkers and reports see.
+//! The history of a trial: the ordered events from which checkers and reports work.
 //!
-//! An operation of a client is two events: *invoke*, and one of *ok*, *fail* (definitely not done) or *unknown*. Every
-//! event names its cause: the step that fired, the call it answers, or the delivery that was processed. Without any of
-//! these, the cause is the machine's previous event. A verdict shows the chain of causes as its evidence.
+//! As in Jepsen, a client operation is two events: an *invoke*, and then *ok*, *fail* (it definitely did not happen) or
+//! *unknown* (Jepsen's *info*). Every event links to its cause: the step that fired, the call that it completes, or the
+//! delivery that was processed. By default the cause is the machine's previous event. A verdict shows the chain of
+//! causes as its evidence.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `event` | [`Event`] and its families; broker and client events come from `retrial_events` |
+//! | `trial`, `fault` | phases, steps, machine starts and stops, and the kinds of fault |
+//! | `program` | what applications do: sends, polls, processing and transactions |
+//! | `end`, `transactions` | the final logs and offsets, and the transaction outcomes that follow from them |
+//! | `record` | the ids of records |
+//! | `setup` | the topics, clients and settings that checkers need to know |
+//! | `recorder` | [`History`], and the [`Recorder`] that writes it and notifies watchers |
+//! | `digest` | the hash by which runs are compared |
+//! | `message` | requests and responses on the network, for diagrams |
 
 mod digest;
 mod end;

@@ -1,4 +1,4 @@
-//! Requests and answers on the simulated network, for pictures of a trial. No checker needs them.
+//! Requests and responses on the simulated network, for diagrams of a trial. Checkers do not use them.
 
 use std::sync::Arc;
 
@@ -6,18 +6,18 @@ use serde::Serialize;
 
 use super::NodeName;
 
-/// One whole request or answer.
+/// A complete request or response.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[allow(missing_docs)]
 pub struct Message {
     pub from: NodeName,
     pub to: NodeName,
-    /// The request by its name in Kafka's protocol: `Fetch`. An answer has the name of its request.
+    /// The name of the Kafka API, such as `Fetch`. A response has the name of its request.
     pub api: Arc<str>,
     pub is_answer: bool,
-    /// Virtual time in nanoseconds.
+    /// The virtual time at which it was sent, in nanoseconds.
     pub sent: u64,
-    /// `None` if it never arrived whole.
+    /// The virtual time at which it arrived, in nanoseconds; `None` if it never arrived in full.
     pub arrived: Option<u64>,
     pub bytes: u64,
 }

@@ -1,4 +1,4 @@
-//! Events of programs: the records that they send, get and process, and what else they do.
+//! The events of applications: the records that they send, receive and process, and their other activity.
 
 use std::sync::Arc;
 
@@ -8,10 +8,10 @@ use serde::Serialize;
 
 use super::RecordId;
 
-/// The error of a machine whose program has ended by itself, and not in good order.
+/// The name of the error that is recorded when a program exits abnormally.
 pub const PROGRAM_FAILED: &str = "ProgramFailed";
 
-/// The error of a program that got no answer from a service to its call.
+/// The name of the error that is recorded when a program's call to a service gets no response.
 pub const NO_ANSWER: &str = "NoAnswer";
 
 /// A record as a poll returned it.
@@ -33,11 +33,11 @@ pub enum Uncertainty {
     Positions,
     /// Whether equal records are one send or several.
     Sends,
-    /// Which records the client library dropped before they left it, and whether the program sent them again.
+    /// Which records the client library dropped before sending them, and whether the program resent them.
     Drops,
 }
 
-/// An act of the program around a client.
+/// An action of the application that uses a client.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 #[allow(missing_docs)]
@@ -56,49 +56,50 @@ pub enum ProgramEvent {
     ProducerDone { abandoned: u64 },
     /// `poll()` returned. An empty poll is an event only if it follows one with records.
     Polled { records: Vec<Delivery> },
-    /// The handler began the record.
+    /// The handler started processing the record.
     Processing { partition: TopicPartition, offset: Offset, record: Option<RecordId> },
     /// The handler finished the record.
     Processed { partition: TopicPartition, offset: Offset, record: Option<RecordId> },
     /// The handler failed on the record.
     ProcessingFailed { partition: TopicPartition, offset: Offset, error: Arc<str> },
-    /// The sink shows the record's effect.
+    /// The record's effect is visible in the sink.
     Effect { group: Arc<str>, partition: TopicPartition, offset: Offset, record: Option<RecordId> },
-    /// The loop gave the record to a worker.
+    /// The poll loop handed the record to a worker.
     HandedOff { partition: TopicPartition, offset: Offset },
-    /// The member's program ended by itself.
+    /// The member's program exited normally.
     ConsumerClosed,
     /// A real program printed a line.
     Printed { line: Arc<str> },
-    /// A service got a call: `POST /charges`. `has_worked` is false if it failed before it did the work.
+    /// A service received a call, such as `POST /charges`. `has_worked` is false if it did not execute the call.
     Called { caller: NodeName, request: Arc<str>, has_worked: bool },
-    /// A real program did something that is not simulated, so the run may not be repeatable. `how` ends a sentence that
-    /// begins with the program: `made the system call mq_open, which is not simulated`.
+    /// A real program did something that is not simulated, so the run may not be reproducible. `how` completes a
+    /// sentence whose subject is the program: `made the system call mq_open, which is not simulated`.
     Escaped { how: Arc<str> },
-    /// `initTransactions()` ended.
+    /// `initTransactions()` returned.
     TransactionsInitialised { transactional_id: Arc<str>, outcome: Outcome },
-    /// The program called `beginTransaction()`. The calls of a process between two begins belong to one transaction.
+    /// The program called `beginTransaction()`. The process's calls until the next such event belong to this
+    /// transaction.
     TransactionBegun,
-    /// `sendOffsetsToTransaction()` ended.
+    /// `sendOffsetsToTransaction()` returned.
     OffsetsSent { offsets: Vec<OffsetReach>, outcome: Outcome },
     /// The program called `commitTransaction()` or `abortTransaction()`.
     TransactionEnding { result: TransactionResult },
-    /// The call ended.
+    /// `commitTransaction()` or `abortTransaction()` returned.
     TransactionEnded { result: TransactionResult, outcome: Outcome },
-    /// A real program showed one of its group's effects for a record that it had received.
+    /// One of a group's effects was observed for a record that a real program had received.
     ///
-    /// `effect` indexes [`GroupSetup::effects`](crate::GroupSetup::effects). If the effect is a record in a topic, `output`
-    /// identifies that record, and the effect counts once for each committed copy of it in the log.
+    /// `effect` indexes [`GroupSetup::effects`](crate::GroupSetup::effects). If the effect is a record in a topic,
+    /// `output` identifies that record, and the effect counts once for each committed copy of it in the log.
     Observed { effect: usize, of: Delivery, output: Option<RecordId> },
     /// A real program sent `copy` to a topic that it consumes itself, such as a retry topic. It is the same piece of work
     /// as the record `of`.
     Forwarded { of: Delivery, copy: RecordId },
-    /// Retrial would have to guess something about a real program. `reason` says what, and ends with the remedy.
+    /// Something about a real program cannot be inferred reliably. `reason` says what, and ends with the remedy.
     Uncertain { about: Uncertainty, reason: Arc<str> },
 }
 
 impl ProgramEvent {
-    /// Returns the partition of an event that is about one.
+    /// Returns the partition that the event concerns, if any.
     pub fn partition(&self) -> Option<&TopicPartition> {
         match self {
             ProgramEvent::SendEnded { partition, .. } => partition.as_ref(),

@@ -1,4 +1,4 @@
-//! Identifies records: every record that the workload sends carries its identity in a header.
+//! Record ids. Every record that the workload sends carries its id in a header.
 
 use std::{fmt, str::FromStr, sync::Arc};
 

@@ -31,7 +31,7 @@ impl History {
         })
     }
 
-    /// Returns the text with the names of machines in place of the member ids that coordinators gave them.
+    /// Replaces the coordinator-assigned member ids in a text with the names of the members' machines.
     pub fn with_names(&self, text: &str) -> String {
         let joined = self.events.iter().filter_map(|event| match event.kind.group() {
             Some((_, GroupChange::MemberJoined { member, client })) => Some((member, client)),
@@ -41,19 +41,18 @@ impl History {
     }
 }
 
-/// Observer of events as they happen; the nemesis uses one to start its steps.
+/// Observes events as they are recorded. The nemesis uses this to trigger its steps.
 pub trait Watcher: Send + Sync {
-    /// Takes note of each event, and by default of none. The history is locked meanwhile: this must be quick and must not
-    /// record.
+    /// Called for every event while the history is locked, so it must be quick and must not record.
     fn note(&self, _: &Event) {}
 
-    /// True if the watcher wants the event passed to `hear`. The history is locked meanwhile, too.
+    /// True if the event should be passed to [`Watcher::hear`]. Also called while the history is locked.
     fn wants(&self, _: &Event) -> bool {
         false
     }
 
-    /// Handles an event that the watcher asked for, before anything else happens. It may record events of its own;
-    /// watchers get those after the present one.
+    /// Handles a wanted event before anything else happens. It may record events, which watchers receive after the
+    /// current one.
     fn hear(&self, _: &Event) {}
 }
 
@@ -69,15 +68,15 @@ struct Inner {
     /// The last event of each machine: the default cause of its next one.
     last: Vec<(NodeName, EventId)>,
     watchers: Vec<Arc<dyn Watcher>>,
-    /// Events that a watcher asked for and did not get yet.
+    /// Wanted events that have not been delivered yet, each with the index of its watcher.
     untold: VecDeque<(usize, EventId)>,
     telling: bool,
 }
 
 impl Inner {
-    /// Makes the event the machine's last one, and returns the one before.
+    /// Makes the event the machine's latest, and returns the previous one.
     fn follow(&mut self, node: &NodeName, id: EventId) -> Option<EventId> {
-        // Most events of a machine share its name, and need no comparison of letters.
+        // Most events of a machine share one allocation for its name, so a pointer comparison usually suffices.
         let shared = self.last.iter().position(|(name, _)| Arc::ptr_eq(name, node));
         let known = shared.or_else(|| self.last.iter().position(|(name, _)| name == node));
         let last = (node.clone(), id);
@@ -92,15 +91,15 @@ impl Inner {
 }
 
 impl Recorder {
-    /// Begins a history without events.
+    /// Starts an empty history.
     pub fn new(setup: Setup) -> Self {
         let recorder = Recorder::default();
-        // Room for the events of most trials, which would be moved each time that there are twice as many.
+        // Enough capacity for most trials, which avoids copying the events as the vector grows.
         recorder.inner.lock().history = History { setup, events: Vec::with_capacity(1 << 14) };
         recorder
     }
 
-    /// Adds a watcher, which gets each event after those that were added before it.
+    /// Adds a watcher. Watchers receive each event in the order in which they were added.
     pub fn watch(&self, watcher: Arc<dyn Watcher>) {
         self.inner.lock().watchers.push(watcher);
     }
@@ -158,7 +157,7 @@ impl Recorder {
         self.inner.lock().last.iter().find(|(name, _)| **name == *node).map(|(_, last)| *last)
     }
 
-    /// Lends the history so far. It is locked meanwhile, so `look` must not record.
+    /// Calls `look` with the history so far. The history is locked meanwhile, so `look` must not record.
     pub fn with<T>(&self, look: impl FnOnce(&History) -> T) -> T {
         look(&self.inner.lock().history)
     }
@@ -176,7 +175,7 @@ mod tests {
     use super::*;
     use crate::{Loss, MachineEvent};
 
-    /// Watcher that answers every pause with a stop, and notes the events it got.
+    /// A watcher that reacts to every pause with a stop, and keeps the events that it receives.
     struct Stopper {
         recorder: Recorder,
         heard: Lock<Vec<String>>,

@@ -6,27 +6,27 @@ use indexmap::IndexMap;
 use retrial_plan::EffectKind;
 use retrial_types::Offset;
 
-/// All that checkers know of a trial besides its events.
+/// Everything that checkers know about a trial besides its events.
 #[derive(Clone, PartialEq, Debug, Default)]
 #[allow(missing_docs)]
 pub struct Setup {
     pub topics: IndexMap<Arc<str>, TopicSetup>,
     pub producers: IndexMap<Arc<str>, ProducerSetup>,
     pub groups: IndexMap<Arc<str>, GroupSetup>,
-    /// True if the network drops packets all the time.
+    /// True if the network has a constant packet loss rate.
     pub loses_packets: bool,
-    /// True if the brokers are those of Apache Kafka. The history then has what they write and send, and not all of their
-    /// state.
+    /// True if the brokers are Apache Kafka's. The history then contains only what they write and send, not their
+    /// internal state.
     pub apache_kafka: bool,
-    /// How long a coordinator may rightly keep a simulated member that is gone.
+    /// The longest session timeout of a simulated member: how long a coordinator may keep a dead one.
     pub longest_session: Duration,
-    /// True if leaders do not ask whether a batch is part of an open transaction (KIP-890).
+    /// True if leaders do not verify that a batch belongs to an ongoing transaction (KIP-890).
     pub skips_verification: bool,
-    /// How long a leader keeps what it knows of an idle producer.
+    /// How long a leader keeps the state of an idle producer (`producer.id.expiration.ms`).
     pub producer_id_expiration: Duration,
     /// The producers that are real programs.
     pub programs: Vec<Arc<str>>,
-    /// Names of the historical behaviours that were switched on.
+    /// The names of the historical bugs that are enabled.
     pub behaviours: Vec<Arc<str>>,
     /// Machines that vote in the metadata quorum.
     pub voters: Vec<Arc<str>>,
@@ -34,25 +34,25 @@ pub struct Setup {
     pub min_insync_replicas: u32,
 }
 
-/// A topic of the plan, with the settings that decide which records must stay.
+/// A topic of the plan, with the settings that determine which records must be retained.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct TopicSetup {
     pub partitions: u32,
     pub min_insync_replicas: u32,
-    /// True if compaction removes records whose key a later record has.
+    /// True if the topic is compacted.
     pub compacted: bool,
-    /// True if `flush.messages` is 1 all the time.
+    /// True if `flush.messages` is 1 throughout the trial.
     pub syncs_each_append: bool,
     /// How long compaction keeps a tombstone; `None` if a step may change that.
     pub tombstones_stay: Option<Duration>,
-    /// How long retention must keep a record; `None` if it may go earlier, or nothing deletes it.
+    /// How long a record must be retained; `None` if it may be deleted earlier or is never deleted.
     pub retention: Option<Duration>,
-    /// The highest offset before which an operator deletes records; `None` if records may also go in other ways.
+    /// The highest offset up to which an operator deletes records; `None` if records may also be deleted in other ways.
     pub deleted_before: Option<Offset>,
 }
 
-/// A producer, with the settings that decide what it is promised.
+/// A producer, with the settings that determine its guarantees.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct ProducerSetup {
@@ -64,7 +64,7 @@ pub struct ProducerSetup {
     pub tombstones: bool,
 }
 
-/// A consumer group, or a reader without membership (its own "group" for the ledgers).
+/// A consumer group, or a standalone reader, which checkers treat as a group of one.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct GroupSetup {
@@ -72,25 +72,26 @@ pub struct GroupSetup {
     pub members: Vec<Arc<str>>,
     /// The effect that the application leaves in the sink, if any.
     pub effect: EffectKind,
-    /// The effects by which a real program shows its work, in the order of the scenario; empty for simulated members.
+    /// The observable effects of a real program, in scenario order; empty for simulated members.
     pub effects: Vec<EffectSetup>,
     /// True if its members are real programs.
     pub program: bool,
-    /// False for a real program that the scenario gives no `effect`: the history does not show on which records it has worked.
+    /// False for a real program without an `effect` in the scenario: the history does not show which records it
+    /// processed.
     pub shows_work: bool,
     /// True if it uses `assign()` instead of `subscribe()`.
     pub reader: bool,
     /// True if its consumers get only committed records: `isolation.level=read_committed`.
     pub read_committed: bool,
-    /// The steps in which an operator takes offsets from the group without a commit, by their index in the plan.
+    /// The plan indices of the steps in which an operator deletes or resets the group's offsets without a commit.
     pub deleted_by: Vec<usize>,
-    /// The steps that start a member with other settings, by their index in the plan.
+    /// The plan indices of the steps that restart a member with different settings.
     pub reconfigured_by: Vec<usize>,
     /// The `group.instance.id` of each member that has one.
     pub instance_ids: IndexMap<Arc<str>, Arc<str>>,
-    /// True if its members look for the topics of a regular expression only when they start.
+    /// True if its members resolve a pattern subscription only when they start.
     pub matches_once: bool,
-    /// True if each generation of the classic protocol assigns all partitions: its members give them up before they join.
+    /// True if it uses eager rebalancing: members revoke all their partitions before they rejoin.
     pub is_eager: bool,
     /// `share.delivery.count.limit`, if it is a share group.
     pub delivery_limit: Option<i16>,
@@ -103,6 +104,6 @@ pub struct EffectSetup {
     pub name: Arc<str>,
     /// True if it completes a record in place of all required effects, as a dead-letter topic does.
     pub is_alternative: bool,
-    /// True if it is a printed line, which a kill can hide while it is in the program's buffer.
+    /// True if it is a printed line, which may be lost in the program's output buffer when it is killed.
     pub is_printed: bool,
 }

@@ -1,11 +1,11 @@
-//! Tells from the logs at the end how each transaction ended.
+//! Derives the outcome of each transaction from the final logs.
 
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
 use super::{FinalEvent, History, TransactionResult, TransactionalBatch};
 
-/// The state of a transaction in one partition at the end.
+/// The final outcome of a transaction in one partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum Fate {
@@ -15,12 +15,12 @@ pub enum Fate {
     Open,
 }
 
-/// The fates of all records in transactions, by partition.
+/// The outcomes of all transactional records, by partition.
 #[derive(Clone, Debug, Default)]
 pub struct Fates<'a>(HashMap<&'a TopicPartition, Vec<(TransactionalBatch, Fate)>>);
 
 impl<'a> Fates<'a> {
-    /// Reads the fates from the logs that were read back at the end.
+    /// Derives the outcomes from the logs that were read back at the end of the trial.
     pub fn of(history: &'a History) -> Self {
         let last = history.events.iter().filter_map(|event| match event.kind.final_event() {
             Some(FinalEvent::Transactions { partition, batches, .. }) => {
@@ -31,7 +31,7 @@ impl<'a> Fates<'a> {
         Fates(last.collect())
     }
 
-    /// Returns the fate of a record; `None` if it is part of no transaction.
+    /// Returns the outcome of a record's transaction; `None` if the record is not transactional.
     pub fn of_record(&self, partition: &TopicPartition, offset: Offset) -> Option<Fate> {
         // Most trials have no transactions.
         if self.0.is_empty() {
@@ -43,25 +43,25 @@ impl<'a> Fates<'a> {
         (offset <= batch.last && batch.marker.is_none()).then_some(*fate)
     }
 
-    /// True if consumers with `read_committed` get the record.
+    /// True if the record is visible to consumers with `read_committed`.
     pub fn counts(&self, partition: &TopicPartition, offset: Offset) -> bool {
         matches!(self.of_record(partition, offset), None | Some(Fate::Committed))
     }
 
-    /// Returns the number of markers in the log. No consumer gets them.
+    /// Returns the number of transaction markers in the log. Consumers never receive them.
     pub fn markers(&self, partition: &TopicPartition) -> i64 {
         let batches = self.0.get(partition).into_iter().flatten();
         batches.filter(|(batch, _)| batch.marker.is_some()).count() as i64
     }
 
-    /// True if the log has a marker there, and no record.
+    /// True if the offset holds a transaction marker.
     pub fn is_marker(&self, partition: &TopicPartition, offset: Offset) -> bool {
         let batches = self.batches(partition);
         let at = batches.binary_search_by_key(&offset, |(batch, _)| batch.base);
         at.is_ok_and(|at| batches[at].0.marker.is_some())
     }
 
-    /// Returns the batches of transactions in the partition, each with its fate. Markers have the one that they bring.
+    /// Returns the partition's transactional batches, each with its outcome. A marker has the outcome that it records.
     pub fn batches(&self, partition: &TopicPartition) -> &[(TransactionalBatch, Fate)] {
         self.0.get(partition).map_or(&[], |batches| batches)
     }

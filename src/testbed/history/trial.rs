@@ -1,4 +1,4 @@
-//! Events of the testbed itself: the trial's phases and steps, and the life of its machines.
+//! The testbed's own events: the trial's phases and steps, and the life cycle of its machines.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ pub enum Phase {
     Check,
 }
 
-/// An act of the trial's driver.
+/// An action of the trial's driver.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 #[allow(missing_docs)]
@@ -25,16 +25,17 @@ pub enum TrialEvent {
     Phase { phase: Phase },
     /// A step of the plan fired; `step` is its index there.
     Step { step: usize, say: Option<Arc<str>> },
-    /// Nothing new came any more, although this was open. The trial went on to its end.
+    /// The trial stalled with `what` pending, and then proceeded to its remaining phases.
     StoodStill { what: Arc<str> },
     /// The trial was cut off: it reached the plan's limit, or its logs could not be read back.
     NoProgress { what: Arc<str> },
     /// The trial stopped waiting for a client that could still have acted. `what` says what was pending, and `key`
     /// is the scenario key that extends the wait. Work that this client has not finished is unknown, not lost.
     CutOff { client: Arc<str>, what: Arc<str>, key: Arc<str> },
-    /// The scenario or a program is set up wrongly, so the trial tested nothing. `what` ends with the remedy.
+    /// The scenario or a program is misconfigured, so the trial tested nothing. `what` ends with the remedy.
     SetupFailed { client: Arc<str>, what: Arc<str> },
-    /// Nothing made progress for `run.idle-timeout`, although a real program had this pending. The trial went on to its end.
+    /// Nothing made progress for `run.idle-timeout` while a real program had `what` pending. The trial then proceeded
+    /// to its remaining phases.
     IdleTimeout { what: Arc<str> },
 }
 
@@ -45,11 +46,11 @@ pub enum Loss {
     Process,
     /// Power: each unsynced page may survive, be lost, or be partly written.
     Power,
-    /// Nothing: the process shut down in order.
+    /// Nothing: the process shut down gracefully.
     Nothing,
 }
 
-/// A change in the life of a machine.
+/// A change in the state of a machine.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 #[allow(missing_docs)]
@@ -58,13 +59,13 @@ pub enum MachineEvent {
     Started { incarnation: u32 },
     /// Its process ended.
     Stopped { loss: Loss },
-    /// Its process stands still.
+    /// Its process was paused.
     Paused,
-    /// Its process goes on.
+    /// Its process was resumed.
     Resumed,
-    /// A fault other than the stop or pause of a machine: `sever b1 -> b2`.
+    /// A fault other than a stop or a pause, such as a network partition. `what` describes it.
     Fault { fault: FaultKind, what: Arc<str> },
-    /// The plan ended this fault before everything healed.
+    /// The plan ended this fault before the heal phase.
     Healed { what: Arc<str> },
     /// The node's code panicked: a bug.
     Crashed { message: Arc<str> },

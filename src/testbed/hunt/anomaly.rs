@@ -1,4 +1,4 @@
-//! Says what a trial has found, and when two finds are the same.
+//! Extracts the anomalies from a trial, and defines when two of them are the same.
 
 use std::{fmt, time::Duration};
 
@@ -7,10 +7,10 @@ use retrial_plan::{Cause, Expectation, Guarantee};
 use retrial_report::{Look, Signs, as_expected, difference, expectations};
 use serde::{Deserialize, Serialize};
 
-/// One in so many seeds runs twice.
+/// One in this many seeds runs twice, to check determinism.
 pub const TWICE_EVERY: u64 = 50;
 
-/// The kind of a find. Texts are without their numbers, so that they are equal in all trials with the same trouble.
+/// The kind of a find. Digits are removed from messages, so that all trials with the same problem compare equal.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Anomaly {
@@ -18,20 +18,20 @@ pub enum Anomaly {
     NotDeterministic,
     /// A node panicked with this message.
     Crash(String),
-    /// The invariant with this name broke.
+    /// The invariant with this name was violated.
     Invariant(String),
-    /// The trial stood still, and waited for this.
+    /// The trial stalled while waiting for this.
     NoProgress(String),
     /// A guarantee was violated for this cause.
     Violated(Guarantee, Cause),
-    /// A file fails in another way: a fact is wrong, a step never fired, or a verdict is not the expected one.
+    /// A scenario fails in another way: a fact is wrong, a step never fired, or a verdict is not the expected one.
     Unmet,
-    /// A real program is set up wrongly, so the trial tested nothing.
+    /// A real program is misconfigured, so the trial tested nothing.
     SetupFailed,
 }
 
 impl Anomaly {
-    /// False for those that a smaller plan would show for other reasons, or that cannot be repeated.
+    /// False for anomalies that are not reproducible, or that a smaller plan would show for unrelated reasons.
     pub fn can_be_shrunk(&self) -> bool {
         !matches!(self, Anomaly::NotDeterministic | Anomaly::Unmet | Anomaly::SetupFailed)
     }
@@ -60,9 +60,9 @@ pub struct Find {
     pub of: String,
     /// A sentence: `shop#11 was acked at orders-0@11 and is not in the log`.
     pub what: String,
-    /// The events that show it, a line each.
+    /// The evidence as a timeline, one event per line.
     pub story: Vec<String>,
-    /// The virtual time of the last of them, or the end of the trial.
+    /// The virtual time of the last event in the evidence, or else of the end of the trial.
     pub at: Duration,
 }
 
@@ -82,7 +82,7 @@ impl Find {
         find
     }
 
-    /// Returns the find of a file's trial that `retrial run` would fail.
+    /// Returns a find if `retrial run` would fail this trial of a scenario file.
     pub(crate) fn of_unmet(trial: &Trial) -> Option<Find> {
         if as_expected(trial) {
             return None;
@@ -113,7 +113,7 @@ impl fmt::Display for Find {
 /// Returns the anomalies that the plan does not expect. A plan without expectations expects none.
 pub fn unexpected(trial: &Trial) -> Vec<Find> {
     let mut finds: Vec<Find> = of_end(trial).into_iter().collect();
-    // The violations after a bug follow from it, and their causes would mislead.
+    // Violations after a bug are its consequences, and their causes would mislead.
     if matches!(
         trial.end,
         TrialEnd::Crashed { .. } | TrialEnd::Broken(_) | TrialEnd::SetupFailed { .. }
@@ -126,7 +126,7 @@ pub fn unexpected(trial: &Trial) -> Vec<Find> {
         }
     }
     add_judged(trial, false, &mut finds);
-    // So do those after a mistake of a broker or a client, and a standstill.
+    // The same holds for violations and stalls after a protocol violation by a broker or a client.
     let mistake = finds
         .iter()
         .find(|it| matches!(it.anomaly, Anomaly::Violated(Guarantee::ProtocolConformance, _)));
@@ -167,7 +167,7 @@ pub(crate) fn without_numbers(text: &str) -> String {
     text.replace(|sign: char| sign.is_ascii_digit(), "")
 }
 
-/// Adds the violations among the expectations that were met, or among the others.
+/// Adds the violations of the expectations that were met, or of those that were not.
 fn add_judged(trial: &Trial, met: bool, finds: &mut Vec<Find>) {
     for judgement in trial.judgements.iter().filter(|judgement| judgement.met == met) {
         let expectation = &trial.plan.expectations[judgement.expectation];

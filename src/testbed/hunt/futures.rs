@@ -1,7 +1,7 @@
-//! Finds the point of no return: the earliest moment after which most futures of a trial have its anomaly.
+//! Finds the point of no return: the earliest time from which most forks of a trial show its anomaly.
 //!
-//! A future is the same trial up to a moment. From there on packets take other times, and `[chaos]` draws other faults.
-//! Steps that the plan writes out stay.
+//! A fork replays the trial up to a given time. From then on, packet latencies and the faults of `[chaos]` are
+//! generated from different random numbers. The plan's explicit steps are unchanged.
 
 use std::time::Duration;
 
@@ -11,30 +11,30 @@ use serde::Serialize;
 
 use crate::{Anomaly, Find, finds};
 
-/// The time up to the anomaly is cut into so many parts.
+/// The time up to the anomaly is divided into this many intervals.
 const PARTS: u32 = 8;
 
-/// The part with the point of no return is halved until it is as short as this.
+/// The interval that contains the point of no return is bisected down to this length.
 const EXACT: Duration = Duration::from_millis(2);
 
-/// How many futures have the anomaly, by the moment at which they part from the trial.
+/// How many forks show the anomaly, by the time at which they diverge from the trial.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Curve {
-    /// How many futures ran from each moment.
+    /// The number of forks per point.
     pub futures: u64,
-    /// Moments in their order, and the futures with the anomaly.
+    /// The fork times in ascending order, each with the number of forks that show the anomaly.
     pub points: Vec<(Duration, u64)>,
 }
 
 impl Curve {
-    /// Returns the position of the first moment from which on at least half of the futures have the anomaly.
+    /// Returns the index of the first point from which at least half of the forks show the anomaly at every point.
     pub fn no_return(&self) -> usize {
         let last_hope = self.points.iter().rposition(|(_, failed)| 2 * failed < self.futures);
         last_hope.map_or(0, |at| at + 1)
     }
 }
 
-/// Runs so many futures from several moments of the trial with this plan, seed and find. `progress` sees each new point.
+/// Runs the given number of forks from each of several times up to the find. `progress` is called with each new point.
 pub fn futures(
     job: &Job,
     find: &Find,
@@ -54,7 +54,7 @@ pub fn futures(
     curve
 }
 
-/// Returns the middle between the last moment with hope and the next one; `None` if they are close enough.
+/// Returns the midpoint of the interval that contains the point of no return; `None` if it is short enough.
 fn middle(curve: &Curve) -> Option<Duration> {
     let after = curve.no_return();
     let (hope, _) = curve.points.get(after.checked_sub(1)?)?;
@@ -62,7 +62,7 @@ fn middle(curve: &Curve) -> Option<Duration> {
     (*lost - *hope > EXACT).then(|| (*hope + *lost) / 2)
 }
 
-/// Returns how many of these futures have the anomaly.
+/// Returns how many of these forks show the anomaly.
 fn failing(job: &Job, forks: &[Fork], anomaly: &Anomaly, threads: usize) -> u64 {
     let failed = Lock::new(0);
     sweep(

@@ -1,4 +1,4 @@
-//! The plans in which a hunt searches: those of a campaign, or the one of a file.
+//! The search space of a hunt: the generated plans of a campaign, or the plan of a scenario file.
 
 use std::sync::Arc;
 
@@ -6,9 +6,9 @@ use retrial_campaign::{Campaign, Entry, campaigns, entries};
 use retrial_plan::{EventName, Expectation, Guarantee, Obstacle, Part, Plan, Trigger};
 use retrial_scenario::{NameKind, Renamed, Scenario, nearest, to_toml};
 
-/// Gives a plan for each seed.
+/// A search space, which maps each seed to a plan.
 pub struct Ground {
-    /// The word that names it on the command line.
+    /// Its name on the command line.
     pub name: String,
     plans: Plans,
     /// The release of Apache Kafka on which its plans run.
@@ -16,7 +16,7 @@ pub struct Ground {
 }
 
 enum Plans {
-    /// `past` is a former behaviour of Kafka, and `overrides` are as for a file.
+    /// `past` is a historical bug to enable, and `overrides` are the arguments of `--set`.
     Drawn {
         campaign: &'static Campaign,
         past: Option<Entry>,
@@ -26,16 +26,16 @@ enum Plans {
 }
 
 impl Ground {
-    /// Returns the plan of a file. Only its `[chaos]` and its timing differ from seed to seed.
+    /// Returns the search space of a scenario file. Only its `[chaos]` faults and its timing vary with the seed.
     pub fn of_file(name: &str, plan: Arc<Plan>) -> Ground {
         Ground { name: name.to_owned(), plans: Plans::Written(plan), release: None }
     }
 
-    /// Returns the campaign with this name. For the name or the number of a past behaviour, it returns the campaign of
-    /// that entry, with the behaviour switched on.
+    /// Returns the search space of the campaign with this name. Given the name or number of a historical bug, returns
+    /// that bug's campaign with the bug enabled.
     ///
     /// # Errors
-    /// Names what there is.
+    /// Fails if the name is unknown, and suggests the nearest one.
     pub fn named(name: &str, overrides: &[String]) -> Result<Ground, String> {
         let name = Renamed::find(NameKind::Campaign, name).map_or(name, |renamed| renamed.new);
         let overrides = overrides.to_vec();
@@ -55,7 +55,7 @@ impl Ground {
         Ok(Ground { name: name.to_owned(), plans, release: None })
     }
 
-    /// Lets the plans of a campaign run on this release of Apache Kafka.
+    /// Runs the campaign's plans on this release of Apache Kafka.
     pub fn on(self, release: Option<String>) -> Ground {
         Ground { release, ..self }
     }
@@ -66,7 +66,7 @@ impl Ground {
         self.plan(seed).ok()?.obstacles().into_iter().next()
     }
 
-    /// Returns the plan of a file as text; `None` for a campaign.
+    /// Returns the plan of a scenario file as TOML; `None` for a campaign.
     pub fn written(&self) -> Option<String> {
         let Plans::Written(plan) = &self.plans else { return None };
         Some(to_toml(plan))
@@ -80,7 +80,7 @@ impl Ground {
     /// Returns the plan of a seed.
     ///
     /// # Errors
-    /// Says why the overrides do not fit that plan.
+    /// Fails if the overrides are not valid for that plan.
     pub fn plan(&self, seed: u64) -> Result<Arc<Plan>, String> {
         let (campaign, past, overrides) = match &self.plans {
             Plans::Written(plan) => return Ok(Arc::clone(plan)),
@@ -89,7 +89,7 @@ impl Ground {
         let mut plan = Arc::unwrap_or_clone(campaign.plan(seed));
         if let Some(entry) = past {
             (entry.past)(&mut plan);
-            // Its settings may break other claims too, and the hunt would end at one of those.
+            // The bug's settings may violate other guarantees too, and the hunt would stop at one of those.
             plan.expectations.retain(|claim| {
                 matches!(claim, Expectation::Guarantee { guarantee, .. } if entry.breaks.contains(guarantee) || *guarantee == Guarantee::ProtocolConformance)
             });
@@ -108,12 +108,13 @@ impl Ground {
     }
 }
 
-/// Fits a drawn plan to a release of Apache Kafka.
+/// Adapts a generated plan to a release of Apache Kafka.
 fn fit(plan: &mut Plan, release: &str) {
     plan.run.apache_kafka = Some(release.to_owned());
-    // Campaigns choose a check that no release has.
+    // Campaigns enable a sequence check that no release has.
     plan.historical_bugs.log.first_sequence_on_empty_state = Default::default();
-    // No claim depends on the moment of a fault. The end of a rebalance shows for every group, and its start does not.
+    // No expectation depends on when a fault is injected. The end of a rebalance is observable for every group, but its
+    // start is not.
     for obstacle in plan.obstacles() {
         if let Part::Step(index) = obstacle.part
             && let Trigger::When { event, .. } = &mut plan.steps[index].trigger
@@ -123,7 +124,7 @@ fn fit(plan: &mut Plan, release: &str) {
     }
 }
 
-/// True if a file may say what this plan says.
+/// True if the plan passes the validation of scenario files.
 pub(crate) fn is_valid(plan: &Plan) -> bool {
     let file = format!("{}/{}", plan.folder, plan.name);
     Scenario::load(&plan.name, &file, &to_toml(plan), &[]).is_ok()

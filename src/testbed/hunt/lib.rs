@@ -1,17 +1,18 @@
-//! Searches many seeds for anomalies, and cuts a find down to its smallest plan.
+//! Searches many seeds for anomalies, and shrinks each find to a minimal plan.
 //!
-//! | file | job |
+//! A *find* is an anomaly in one trial. Results depend neither on the number of threads nor on how the seeds are
+//! sharded across machines.
+//!
+//! | module | contents |
 //! |---|---|
-//! | `anomaly` | says what a trial has found, and when two finds are the same |
-//! | `ground` | gives the plans of a hunt: those of a campaign, or of a file |
-//! | `onto_events` | moves a fault of a plan onto an event of its own first run |
-//! | `rare` | chooses the plans that came somewhere rare, which are varied again |
-//! | `search` | runs seeds on several threads |
-//! | `summary` | sums them up, in a form that can be continued and merged |
+//! | `anomaly` | extracts the anomalies from a trial |
+//! | `ground` | the search space: the plans of a campaign or of a scenario file |
+//! | `search` | runs seeds on several threads, guided by coverage |
+//! | `onto_events` | varies a plan by moving a fault onto an event of its first run |
+//! | `rare` | selects the plans with rare coverage, which are varied further |
+//! | `summary` | the results, in a form that can be resumed and merged |
 //! | `shrink`, `smaller` | try smaller plans, and keep those with the same anomaly |
-//! | `futures` | finds the moment after which the anomaly can hardly be avoided |
-//!
-//! No result depends on the number of threads, or on how the seeds were split among machines.
+//! | `futures` | finds the time after which the anomaly is almost inevitable |
 
 mod anomaly;
 mod futures;

@@ -1,7 +1,7 @@
 //! Moves a fault of a plan onto an event of the plan's own first run.
 //!
-//! A drawn time seldom hits a window of a millisecond, such as the one between an append and its replication. An event
-//! always does. The plan keeps its number and its kinds of faults, so its claims still apply.
+//! A random time seldom hits a window of a millisecond, such as the one between an append and its replication. An event
+//! trigger always does. The number and kinds of faults are unchanged, so the plan's expectations still apply.
 
 use rand::{RngExt as _, seq::IndexedRandom as _};
 use rand_chacha::ChaCha8Rng;
@@ -12,9 +12,9 @@ use retrial_types::{SortedMap, node_id};
 
 use crate::ground::is_valid;
 
-/// How often another event is drawn, if a file could not name the last one.
+/// How many events are tried until the resulting plan is valid.
 const ATTEMPTS: usize = 5;
-/// The share of crashes and pauses that strike the broker of their event.
+/// The fraction of crashes and pauses that are redirected to the broker of their event.
 const AIMED: f64 = 0.75;
 
 /// Returns the trial's plan with one fault at an event; `None` if it has no fault to move.
@@ -27,7 +27,7 @@ pub(crate) fn onto_event(trial: &Trial, rng: &mut ChaCha8Rng) -> Option<Plan> {
     events.retain(|event| event.at >= first);
     for _ in 0..ATTEMPTS {
         let step = *movable.choose(rng)?;
-        // A power loss stays with its machine, so it goes to the events of that machine.
+        // A power loss keeps its target, so only events of that machine qualify.
         let only_on = match &steps[step].action {
             Action::PowerLoss { node: NodeRef::Name(name) } => Some(name),
             _ => None,
@@ -46,7 +46,7 @@ pub(crate) fn onto_event(trial: &Trial, rng: &mut ChaCha8Rng) -> Option<Plan> {
     None
 }
 
-/// Draws an event. Each kind of event in each topic is as likely as any other, however rare it is.
+/// Samples an event. Each combination of event kind and topic is equally likely, however rare it is.
 fn choose<'a>(
     events: impl Iterator<Item = &'a Occurrence>,
     rng: &mut ChaCha8Rng,
@@ -64,7 +64,7 @@ fn time_of(step: &Step) -> Option<u64> {
     Some(at.0.as_nanos() as u64)
 }
 
-/// True for a fault of a machine or of links that comes at a time.
+/// True for a machine or link fault that is triggered by time.
 fn is_movable(step: &Step) -> bool {
     let has_target = !matches!(step.action.clone().target(), Target::None);
     time_of(step).is_some()
@@ -72,7 +72,7 @@ fn is_movable(step: &Step) -> bool {
         && !matches!(step.action, Action::Stop { .. } | Action::Deploy { .. })
 }
 
-/// Lets a crash or a pause of one broker strike the broker of the event. The step that restarts it follows.
+/// Redirects a crash or pause of one broker, and the step that restarts it, to the broker of the event.
 fn aim(plan: &mut Plan, step: usize, machine: &str) {
     let (Action::Crash { node } | Action::Pause { node, .. }) = &plan.steps[step].action else {
         return;

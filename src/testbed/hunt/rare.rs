@@ -1,8 +1,8 @@
-//! Chooses the plans that came somewhere rare, so that a long hunt spends more of its trials on them.
+//! Selects the plans with rare coverage, so that a long hunt spends more trials on them.
 //!
-//! The last seed of each window of 64 compares the plans of all of them, and varies the rarest. So the result of a seed still
-//! depends on nothing but its number. The hunt remembers what each plan has reached, and runs those again that it does not
-//! know: the plans of other shards, and those from before a stop.
+//! The last seed of each window of 64 compares the window's plans and varies the rarest, so a seed's result still
+//! depends only on its number. The hunt caches each plan's coverage, and reruns the plans that are not cached: those of
+//! other shards, and those from before it was resumed.
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
@@ -11,15 +11,15 @@ use retrial_types::SortedSet;
 
 /// The number of seeds that are compared.
 pub(crate) const WINDOW: u64 = 64;
-/// A state is rare if at most so many plans of a window have reached it.
+/// A state is rare if at most this many plans of a window reached it.
 const RARE: usize = 2;
 /// The most plans of a window that are kept.
 const MOST_KEPT: usize = 3;
 
-/// The states and decisions that a trial has reached.
+/// The states and coverage points that a trial reached.
 pub(crate) type States = SortedSet<String>;
 
-/// The states of the last plans, by their ground and their place in the window.
+/// The coverage of recent plans, by search space and position in the window.
 #[derive(Default)]
 pub(crate) struct Memory(Lock<BTreeMap<(String, u64), (u64, States)>>);
 
@@ -40,7 +40,8 @@ pub(crate) fn window_before(seed: u64) -> Option<RangeInclusive<u64>> {
     (seed % WINDOW == WINDOW - 1).then(|| seed - (WINDOW - 1)..=seed)
 }
 
-/// Returns the seeds with the most rare states, each with these states. A state counts only for the first that is kept.
+/// Greedily selects the seeds with the most rare states, each with those states. A state counts only for the first seed
+/// selected.
 pub(crate) fn rarest(window: &[(u64, States)]) -> Vec<(u64, States)> {
     let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
     for state in window.iter().flat_map(|(_, states)| states) {

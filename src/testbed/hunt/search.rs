@@ -1,4 +1,4 @@
-//! Runs the seeds of a hunt on several threads, and hands their results on in order.
+//! Runs the seeds of a hunt on several threads, and reports their results in order.
 
 use std::{
     collections::BTreeMap,
@@ -22,12 +22,12 @@ use crate::anomaly::{unexpected, without_numbers};
 use crate::rare::{Memory, States, rarest, window_before};
 use crate::{Find, FoundAnomaly, Ground, Summary, onto_events::onto_event};
 
-/// A variation that reaches something new earns another one, up to so many times the number that was asked for.
+/// A variation with new coverage earns another one, up to this multiple of the requested number.
 const MOST_EARNED: u32 = 3;
-/// A plan that came somewhere rare gets so many times the number of variations again.
+/// A plan with rare coverage gets this multiple of the requested number as extra variations.
 const OF_A_RARE_PLAN: u32 = 8;
 
-/// The part of the seeds that one of several machines takes: those that leave `index` when divided by `count`.
+/// One machine's share of the seeds: those that equal `index` modulo `count`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct Shard {
@@ -55,17 +55,17 @@ impl fmt::Display for Shard {
 
 /// The seeds and plans to search.
 pub struct Hunt {
-    /// Each seed runs on each of these. There is at least one.
+    /// The search spaces, of which there is at least one. Each seed runs on each of them.
     pub grounds: Vec<Ground>,
     /// The seeds of all shards together.
     pub seeds: RangeInclusive<u64>,
-    /// The part of them that runs here.
+    /// The shard that runs here.
     pub shard: Shard,
-    /// How often each drawn plan runs again, with a fault moved onto an event.
+    /// How many times each generated plan is rerun with a fault moved onto an event.
     pub variations: u32,
 }
 
-/// A trial, with the states and decisions that it reached and its unexpected anomalies.
+/// A trial with its coverage and its unexpected anomalies.
 struct Examined {
     trial: Trial,
     states: States,
@@ -80,15 +80,15 @@ impl Examined {
         Examined { states: states.chain(decisions).collect(), finds: unexpected(&trial), trial }
     }
 
-    /// Returns the states for which the plan may be kept. A find is reported by its own seed.
+    /// Returns the coverage for which the plan may be selected. None if it has a find, which its own seed reports.
     fn worth_keeping(&self) -> States {
         if self.finds.is_empty() { self.states.clone() } else { States::new() }
     }
 }
 
-/// The results that wait for earlier ones.
+/// Buffers results so that they are reported in order.
 struct Queue<F> {
-    /// The number of the next seed to begin, and of the next one to hand on.
+    /// The index of the next seed to start, and of the next one to report.
     begun: u64,
     done: u64,
     waiting: BTreeMap<u64, Result<Summary, String>>,
@@ -118,11 +118,11 @@ impl<F: FnMut(Summary) -> ControlFlow<()>> Queue<F> {
 }
 
 impl Hunt {
-    /// Runs the seeds behind the first `done` ones, as [`Summary::seeds`] counts them. `report` gets the summary of each
-    /// seed, in their order, until it breaks.
+    /// Runs the seeds after the first `done`, as [`Summary::seeds`] counts them. Calls `report` with each seed's
+    /// summary, in order, until it breaks.
     ///
     /// # Errors
-    /// Says why a ground has no plan for a seed, or in which seed the testbed panicked.
+    /// Fails if a search space has no valid plan for a seed, or if the testbed panics.
     pub fn run(
         &self,
         done: u64,
@@ -151,7 +151,7 @@ impl Hunt {
                 }
                 self.trials(ground, seed, memory).map(|trials| sum(ground, seed, &trials))
             });
-            // The later seeds would wait for this one for ever.
+            // Without a result for this seed, later seeds would wait forever.
             let result = catch_unwind(run).unwrap_or_else(|_| {
                 Err(format!("Retrial itself panicked in seed {seed} of {}", ground.name))
             });
@@ -159,12 +159,12 @@ impl Hunt {
         }
     }
 
-    /// True if the range has at least so many seeds for this shard, counted once for each ground.
+    /// True if this shard has at least `count` seeds, counting each once per search space.
     pub fn has_seeds(&self, count: u64) -> bool {
         count.checked_sub(1).is_none_or(|last| self.seed(last).is_some())
     }
 
-    /// Returns the seed with this number, counted from 0 over all grounds; `None` behind the last.
+    /// Returns the seed with this index, counted from 0 across all search spaces; `None` past the end.
     fn seed(&self, number: u64) -> Option<(&Ground, u64)> {
         let Shard { index, count } = self.shard;
         let grounds = self.grounds.len() as u64;
@@ -176,8 +176,8 @@ impl Hunt {
         self.seeds.contains(&seed).then(|| (&self.grounds[(number % grounds) as usize], seed))
     }
 
-    /// Runs a seed's plan and its variations, until one of them finds something. A variation that reaches a new state
-    /// or decision becomes the plan that is varied, and earns another variation.
+    /// Runs a seed's plan and its variations until one finds an anomaly. A variation with new coverage becomes the base
+    /// of further variations, and earns an extra one.
     fn trials(&self, ground: &Ground, seed: u64, memory: &Memory) -> Result<Vec<Examined>, String> {
         let mut trials = vec![Examined::run(&ground.plan(seed)?, seed)];
         if !ground.is_drawn() || self.variations == 0 {
@@ -207,8 +207,8 @@ impl Hunt {
         Ok(trials)
     }
 
-    /// Adds variations of the window's rarest plans, until a trial finds something. A variation that comes to the same rare
-    /// place is varied further.
+    /// Runs variations of the window's rarest plans until one finds an anomaly. A variation that keeps the rare
+    /// coverage is varied further.
     fn vary_the_rarest(
         &self,
         ground: &Ground,
@@ -219,7 +219,7 @@ impl Hunt {
         if trials.last().is_some_and(|last| !last.finds.is_empty()) {
             return Ok(());
         }
-        // The first stream of this seed has varied its own plan.
+        // Stream 0 of this seed was used to vary its own plan.
         let mut rng = ChaCha8Rng::seed_from_u64(*window.end());
         rng.set_stream(1);
         let mut reached = Vec::new();
@@ -234,7 +234,7 @@ impl Hunt {
             let first = run_trial(&ground.plan(seed)?, None, seed);
             let mut base = first.clone();
             for _ in 0..OF_A_RARE_PLAN * self.variations {
-                // In the end a plan has no fault left that could be moved.
+                // Eventually a plan has no movable fault left.
                 let plan = onto_event(&base, &mut rng).or_else(|| onto_event(&first, &mut rng));
                 let Some(plan) = plan else { break };
                 let varied = Examined::run(&Arc::new(plan), seed);
@@ -251,7 +251,7 @@ impl Hunt {
         Ok(())
     }
 
-    /// Runs the trial with this find again; `None` if none of the seed's trials has it.
+    /// Reruns the trial that produced this find; `None` if none of the seed's trials reproduces it.
     pub fn repeat(&self, found: &FoundAnomaly) -> Option<Trial> {
         let ground = self.grounds.iter().find(|ground| ground.name == found.ground)?;
         let Examined { trial, finds, .. } =
@@ -260,7 +260,7 @@ impl Hunt {
     }
 }
 
-/// Sums up the trials of one seed, of which only the last may have found something.
+/// Summarises the trials of one seed, of which only the last can have a find.
 fn sum(ground: &Ground, seed: u64, trials: &[Examined]) -> Summary {
     let mut summary = Summary { seeds: 1, trials: trials.len() as u64, ..Summary::default() };
     for Examined { trial, states, .. } in trials {
@@ -270,7 +270,7 @@ fn sum(ground: &Ground, seed: u64, trials: &[Examined]) -> Summary {
             *by_ground.entry(ground.name.clone()).or_default() += 1;
         }
     }
-    // A moved fault may leave a claim without anything to judge.
+    // Only the original plan counts: a moved fault may leave an expectation with nothing to check.
     count_verdicts(&trials[0].trial, &mut summary);
     let Examined { trial: last, finds, .. } = trials.last().expect("a seed has a trial");
     let mut finds = finds.clone();

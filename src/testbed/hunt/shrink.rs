@@ -1,4 +1,4 @@
-//! Cuts a find down: tries smaller plans, and keeps each one that shows the same anomaly with the same cause.
+//! Shrinks a find: tries smaller plans, and keeps each one that shows the same anomaly with the same cause.
 
 use std::{fmt::Write as _, sync::Arc};
 
@@ -14,17 +14,18 @@ use crate::{
     smaller::{WAYS, Way, onto_events},
 };
 
-/// The most trials for one find.
+/// The budget of trials for one find.
 const MOST_TRIALS: usize = 500;
 
-/// A smaller plan has other timing, so its anomaly may show with another seed only. So many are tried in the last round.
+/// The number of seeds tried per plan in the last round. A smaller plan has different timing, so it may need another
+/// seed to show the anomaly.
 const SEEDS: u64 = 3;
 
 const FOR_ONE_SEED: &str = "It is cut to fit its seed: with another one its steps may not fire.";
 
-/// The smallest trial that was seen with an anomaly.
+/// The smallest trial found that shows an anomaly.
 pub struct Shrunk {
-    /// Its plan expects nothing that is not about the anomaly.
+    /// The trial. Its plan keeps only the expectation about the anomaly.
     pub trial: Trial,
     /// The anomaly as this trial shows it.
     pub find: Find,
@@ -32,8 +33,8 @@ pub struct Shrunk {
     pub trials: usize,
 }
 
-/// Shrinks the plan of a trial while it shows the anomaly of `find`. `progress` sees each smaller plan that is kept. The
-/// result is the same with any number of threads.
+/// Shrinks a trial's plan while it still shows the anomaly of `find`. `progress` is called for each smaller plan that
+/// is kept. The result does not depend on the number of threads.
 pub fn shrink(trial: Trial, find: Find, threads: usize, progress: impl FnMut(&Shrunk)) -> Shrunk {
     let mut search = Search { best: Shrunk { trial, find, trials: 0 }, threads, progress };
     let focused = focused(&search.best);
@@ -44,11 +45,11 @@ pub fn shrink(trial: Trial, find: Find, threads: usize, progress: impl FnMut(&Sh
     search.best
 }
 
-/// Returns the plan with only the expectation about the anomaly. If it promised the guarantee, it still does, so it fails
-/// until the cause is mended.
+/// Returns the plan with only the expectation about the anomaly. If it expected the guarantee to hold, it still does,
+/// so the scenario fails until the cause is fixed.
 fn focused(shrunk: &Shrunk) -> Plan {
     let mut plan = Plan::clone(&shrunk.trial.plan);
-    // Texts would soon tell of records and faults that are gone.
+    // Narration would soon refer to records and faults that have been removed.
     plan.steps.iter_mut().for_each(|step| step.say = None);
     let Anomaly::Violated(violated, cause) = shrunk.find.anomaly else {
         return Plan { expectations: Vec::new(), ..plan };
@@ -81,11 +82,11 @@ struct Search<F> {
 }
 
 impl<F: FnMut(&Shrunk)> Search<F> {
-    /// Goes each way as far as it leads, with so many seeds for each plan. True if the plan has changed.
+    /// Applies each reduction until it stops succeeding, trying `seeds` seeds per plan. True if the plan changed.
     fn round(&mut self, ways: &[Way], seeds: u64) -> bool {
         let mut has_changed = false;
         for way in ways {
-            // The plans before the last success have failed, and wait for the next round.
+            // Candidates before the last success have already failed, so they are skipped until the next round.
             let mut failed = 0;
             loop {
                 let plans = way(&self.best.trial).into_iter().skip(failed).collect();
@@ -121,7 +122,7 @@ impl<F: FnMut(&Shrunk)> Search<F> {
         Some(positions[at])
     }
 
-    /// Returns the first job with the anomaly. Later ones that have not begun by then do not run.
+    /// Returns the first job that shows the anomaly. Later jobs that have not started by then are skipped.
     fn first_showing(&self, jobs: &[Job]) -> Option<(usize, Trial, Find)> {
         let best = &self.best;
         let first: Lock<Option<(usize, Trial, Find)>> = Lock::new(None);
@@ -158,7 +159,7 @@ impl Shrunk {
         finds(other).into_iter().find(|find| find.anomaly == self.find.anomaly)
     }
 
-    /// Returns a scenario file with its story as a comment. `origin` says where the find comes from.
+    /// Renders a scenario file, with the find's timeline as a comment. `origin` says where the find came from.
     pub fn to_file(&self, origin: &str) -> String {
         let mut text = String::new();
         for line in format!("{origin}\n{FOR_ONE_SEED}\n\n{}", self.find).lines() {

@@ -1,6 +1,6 @@
-//! The ways in which a plan can become smaller. Each returns its plans, those that leave out most first.
+//! The reductions that make a plan smaller. Each returns its candidates, the most aggressive first.
 //!
-//! A plan here may be one that no file could say, such as a step without its machine. `shrink` leaves those out.
+//! A candidate may be invalid, for example a step whose machine was removed. `shrink` skips those.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use retrial_plan::{
 };
 use retrial_trial::occurrences;
 
-/// Gives plans that are smaller than that of a trial in one respect.
+/// Returns plans that are smaller than a trial's plan in one respect.
 pub(crate) type Way = fn(&Trial) -> Vec<Plan>;
 
-/// Those that make trials cheaper come first.
+/// The reductions. Those that make trials cheaper come first.
 pub(crate) const WAYS: [Way; 9] = [
     fewer_steps,
     fewer_actors,
@@ -27,7 +27,7 @@ pub(crate) const WAYS: [Way; 9] = [
     fewer_settings,
 ];
 
-/// On so many kinds of events before its time a step is tried.
+/// How many kinds of preceding event are tried as the trigger of a timed step.
 const EVENTS_TRIED: usize = 3;
 
 fn changed(plan: &Plan, change: impl FnOnce(&mut Plan)) -> Plan {
@@ -36,8 +36,8 @@ fn changed(plan: &Plan, change: impl FnOnce(&mut Plan)) -> Plan {
     plan
 }
 
-/// Leaves out halves, quarters, and so on down to single steps. The end of a fault goes only with the fault, because a
-/// longer outage may break a promise that the plan keeps.
+/// Removes halves, then quarters, and so on down to single steps. A step that ends a fault is removed only with the
+/// fault, because a longer outage may violate a guarantee that the original plan upholds.
 fn fewer_steps(trial: &Trial) -> Vec<Plan> {
     let plan = &*trial.plan;
     let all: Vec<usize> =
@@ -55,7 +55,7 @@ fn fewer_steps(trial: &Trial) -> Vec<Plan> {
     plans
 }
 
-/// True if the step waits for another one, or has another one's target, and heals or restarts.
+/// True if the step heals or restarts, and either follows another step or has a fault's target.
 fn ends_fault(plan: &Plan, step: &Step) -> bool {
     let mut faults = plan.steps.iter().filter(|other| !heals(other));
     heals(step)
@@ -80,7 +80,7 @@ fn target(step: &Step) -> Option<String> {
     }
 }
 
-/// Leaves out these steps, and all that wait for them.
+/// Removes these steps and all that depend on them.
 fn without_steps(plan: &Plan, left_out: &[usize]) -> Plan {
     let mut plan = plan.clone();
     let numbered = std::mem::take(&mut plan.steps).into_iter().enumerate();
@@ -128,7 +128,7 @@ fn fewer_records(trial: &Trial) -> Vec<Plan> {
     plans
 }
 
-/// Fewer records are needed then.
+/// Triggers steps at earlier event counts, so that fewer records are needed.
 fn earlier_steps(trial: &Trial) -> Vec<Plan> {
     let mut plans = Vec::new();
     for (at, step) in trial.plan.steps.iter().enumerate() {
@@ -179,7 +179,7 @@ fn smaller_topics(trial: &Trial) -> Vec<Plan> {
     plans
 }
 
-/// Topics keep their numbers of replicas, because the plan's promises rest on them.
+/// Topics keep their replication factors, because the plan's guarantees depend on them.
 fn fewer_nodes(trial: &Trial) -> Vec<Plan> {
     let plan = &*trial.plan;
     let mut plans = Vec::new();
@@ -212,7 +212,7 @@ fn settings(plan: &mut Plan) -> Vec<&mut ConfigMap> {
     all
 }
 
-/// The settings on which promises rest. Without one of them an anomaly may remain, and be no mistake any more.
+/// The settings that guarantees depend on. Without one of them the anomaly might persist but no longer be a bug.
 const PROMISING: [&str; 16] = [
     "acks",
     "auto.offset.reset",
@@ -246,7 +246,7 @@ fn fewer_settings(trial: &Trial) -> Vec<Plan> {
     plans
 }
 
-/// Lets a step wait for one of the last events before its time. It then stays in its place when other things change.
+/// Triggers a timed step on one of the events just before it, so that it stays in place when the timing changes.
 pub(crate) fn onto_events(trial: &Trial) -> Vec<Plan> {
     let occurrences = occurrences(&trial.history);
     let mut plans = Vec::new();

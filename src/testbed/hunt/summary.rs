@@ -1,4 +1,4 @@
-//! The sum of a hunt, in a form that can be stored, continued and merged with those of other shards.
+//! The results of a hunt, in a form that can be stored, resumed, and merged across shards.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -10,32 +10,32 @@ use crate::{Anomaly, Find};
 /// The most seeds that are listed for one anomaly.
 const MOST_SEEDS: usize = 20;
 
-/// The sum of some seeds.
+/// The aggregated results of a set of seeds.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Summary {
-    /// How many seeds are done, counted once for each ground.
+    /// The number of completed seeds, counting each once per search space.
     pub seeds: u64,
-    /// Their trials, with variations and without repetitions.
+    /// The number of their trials, including variations but not determinism checks.
     pub trials: u64,
-    /// The seeds whose plans cannot run on Apache Kafka, by the reason.
+    /// The number of seeds skipped because their plans cannot run on Apache Kafka, by reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub left_out: BTreeMap<String, u64>,
     /// The virtual time of these trials.
     pub simulated: Duration,
-    /// For each state of a history and each decision of the code: how many trials of each ground reached it.
+    /// For each state and coverage point, how many trials of each search space reached it.
     pub reached: BTreeMap<String, BTreeMap<String, u64>>,
-    /// How often each guarantee that a drawn plan expects has held, with something to judge.
+    /// How often each expected guarantee held non-vacuously.
     pub held: BTreeMap<Guarantee, u64>,
-    /// How often each could not be judged, by the reason.
+    /// How often each guarantee's verdict was unknown, by reason.
     pub unknown: BTreeMap<Guarantee, BTreeMap<String, u64>>,
-    /// Each anomaly of each ground, in their order.
+    /// The anomalies, sorted by kind and search space.
     pub found: Vec<FoundAnomaly>,
 }
 
-/// An anomaly, and the seeds of one ground that show it.
+/// An anomaly, and the seeds of one search space that show it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct FoundAnomaly {
-    /// The name of the ground.
+    /// The name of the search space.
     pub ground: String,
     /// How many seeds show it.
     pub count: u64,
@@ -46,7 +46,7 @@ pub struct FoundAnomaly {
 }
 
 impl Summary {
-    /// Adds other seeds. The result is the same in any order.
+    /// Merges the results of other seeds. The order of merges does not matter.
     pub fn merge(&mut self, other: Summary) {
         self.seeds += other.seeds;
         self.trials += other.trials;
@@ -67,7 +67,7 @@ impl Summary {
         }
     }
 
-    /// True if a seed gave two different runs. No other result means anything then.
+    /// True if a seed gave two different runs, which invalidates all other results.
     pub fn is_not_deterministic(&self) -> bool {
         self.found.iter().any(|found| found.find.anomaly == Anomaly::NotDeterministic)
     }

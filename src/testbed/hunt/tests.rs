@@ -155,7 +155,7 @@ fn the_last_seed_of_a_window_varies_its_rarest_plans_in_any_split() {
     };
     let last = sum_of(&hunt(63..=63, "0/1"), 0, 1);
     assert!(last.trials > 8, "{}", last.trials);
-    // The whole hunt remembers the plans that the last seed alone has to run again.
+    // A full hunt has cached the coverage of plans that the last seed alone has to rerun.
     let mut merged = sum_of(&hunt(60..=62, "0/1"), 0, 2);
     merged.merge(last);
     assert_eq!(merged, sum_of(&hunt(60..=63, "0/1"), 0, 1));

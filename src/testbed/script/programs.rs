@@ -4,8 +4,8 @@ use retrial_history::{EffectSetup, ProgramEvent, TrialEvent};
 
 use crate::script::Script;
 
-/// Returns the effects of `billing`. With `has-effects` they are a printed line, a record in `refunds`, and a dead letter as
-/// their alternative. With `is-a-program` there is only the line.
+/// Returns the effects of `billing`. With `has-effects` they are a printed line, a record in `refunds`, and a
+/// dead-letter record as their alternative. With `is-a-program` there is only the line.
 pub(crate) fn effects(has_several: bool, is_program: bool) -> Vec<EffectSetup> {
     let all = [("line", false, true), ("topic", false, false), ("dead letter", true, false)];
     let all = all.map(|(name, is_alternative, is_printed)| EffectSetup {

@@ -1,5 +1,5 @@
-//! Parses lines about replicas: of orders-0, with `M` after the verb of the metadata log, with `P` of orders-1, with `O`
-//! and `T` of the topics of offsets and of transactions.
+//! Parses lines about replicas. They refer to orders-0 unless a letter follows the verb: `M` for the metadata log, `P`
+//! for orders-1, `O` for `__consumer_offsets` and `T` for `__transaction_state`.
 //!
 //! ```text
 //! c makes b1,b2,b3            the controller: replicas, all in sync, led by the first in epoch 0
@@ -10,15 +10,15 @@
 //! c assigns b4,b2             other replicas, by a reassignment
 //! b1 leads 0@0                epoch 0 begins at 0 in its log
 //! b2 follows b1 0
-//! b1 writes 0..4 0            one batch an offset, in epoch 0; `=7` behind makes them others
+//! b1 writes 0..4 0            one batch per offset, in epoch 0; a trailing `=7` sets their checksum
 //! b2 copies 0..4 0
-//! b1 syncs M 3                what its log has before this
+//! b1 syncs M 3                flushes its log up to this offset
 //! b1 shows 5                  its high watermark
 //! b1 confirms b1,b2 1         the leader knows this ISR of partition epoch 1
-//! b1 asks-without b2          the leader asks for an ISR without b2; `is-denied`
+//! b1 asks-without b2          the leader requests an ISR without b2; `is-denied`
 //! b2 parts b1@3               b1 reports that their logs diverge at 3
 //! b2 cuts 5..3
-//! b2 finds 0..2 0             what lies on its disk
+//! b2 finds 0..2 0             the batches on its disk
 //! b2 boots
 //! b2 votes b1 3               for this candidate, in epoch 3
 //! b1 compacts 2
@@ -45,7 +45,7 @@ fn somebody(word: &str) -> Option<NodeName> {
     (word != "nobody").then(|| word.into())
 }
 
-/// Parses `0..4 1 =7`: one batch per offset. `+` begins others.
+/// Parses `0..4 1 =7` (offsets, epoch, checksum) into one batch per offset. `+` starts another run.
 fn batches(words: &[&str]) -> Vec<BatchAt> {
     words.split(|word| *word == "+").flat_map(batches_of).collect()
 }
@@ -217,7 +217,7 @@ fn change_of_log(verb: &str, words: &[&str]) -> Option<LogChange> {
     })
 }
 
-/// Returns the change by a batch that came from a producer, or from another replica.
+/// Returns the log change for a batch that was appended from a producer, or replicated from a leader.
 fn came(batch: BatchAt, is_taken: bool) -> LogChange {
     let BatchAt { base, epoch, checksum, .. } = batch;
     match is_taken {

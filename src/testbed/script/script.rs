@@ -1,20 +1,19 @@
-//! Writes histories as text: a line is a machine, a verb and the data of its events.
+//! Parses a script. Each line is a machine, a verb and the verb's arguments.
 //!
 //! ```text
 //! shop acks 0..4                       five sends of shop, acknowledged at orders-0@0..4
 //! billing/1 joins 1 orders-0           generation 1
 //! billing/1 starts orders-0@0 committed
-//! billing/1 polls 0..4                 of orders-0, unless said: orders-1@0..4
+//! billing/1 polls 0..4                 of orders-0, unless specified: orders-1@0..4
 //! billing/1 processes 0 1              begun, done, and an effect of each
-//! billing/1 commits 5                  offset 5 is the next one to read; `tries-to-commit`: no answer
+//! billing/1 commits 5                  offset 5 is the next one to read; `tries-to-commit`: no response
 //! billing/1 crashes
 //! log 0..4                             what orders-0 holds at the end; 3=shop#9 names a record
 //! step 0 b1 crashes; b2 crashes        the plan's first step, and what it causes at once
 //! wait 3000                            milliseconds; each other line takes one
 //! ```
 //!
-//! An ack, or an explicit `=shop#9`, gives the record at a place its identity. By default it is the record of shop with
-//! the number of its offset.
+//! An ack, or an explicit `=shop#9`, sets the id of the record at an offset. By default, offset N holds `shop#N`.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -26,12 +25,24 @@ use retrial_history::{
 };
 use retrial_types::{Offset, Timestamp, TopicPartition};
 
-/// Returns the history that the lines describe. `orders` has two partitions; `shop` and `till` send. `billing` has the
-/// members `billing/1` and `billing/2` and appends its effects. A line of its own changes that: `acks-1`, `upserts`, `produces` (to
-/// `refunds`), `reads-committed`, `keeps-a-minute` (`retention.ms`), `deletes-before-1` (an operator), `shares-an-instance-id`, `is-static`, `compacts-orders`, `is-a-program`, `hides-its-work`,
-/// `is-deleted-by-step-0`, `matches-once`, `is-eager`, `syncs-each-append`, `is-a-share-group` (with two deliveries at most), `has-sessions` (of 45 s),
-/// `is-a-reader`, `has-effects`, `has-keys` (even and odd), `shop-is-a-program`, `on-apache-kafka`, `with-truncation` (or another historical behaviour). On the
-/// compacted topic the number of a record is its key, those of `eraser` are tombstones, and these stay for a minute.
+/// Returns the history that a script describes.
+///
+/// By default `orders` has two partitions, `shop` and `till` produce to it, and the group `billing` consumes it with
+/// the members `billing/1` and `billing/2` and appends its effects. Lines of a single word change this setup:
+///
+/// - producers: `acks-1`, `has-keys` (even and odd), `shop-is-a-program`;
+/// - topics: `compacts-orders`, `keeps-a-minute` (`retention.ms`), `deletes-before-1` (an operator),
+///   `syncs-each-append`;
+/// - effects: `upserts`, `produces` (to `refunds`), `is-a-program`, `has-effects`, `hides-its-work`;
+/// - the group: `reads-committed`, `is-static`, `shares-an-instance-id`, `matches-once`, `is-eager`, `has-sessions` (of
+///   45 s), `is-a-reader`, `is-a-share-group` (with a delivery limit of 2), `is-deleted-by-step-0`;
+/// - the cluster: `on-apache-kafka`, `with-truncation` (or another historical bug).
+///
+/// On the compacted topic a record's number is its key. The records of `eraser` are tombstones, which are kept for a
+/// minute.
+///
+/// # Panics
+/// Panics on a malformed line.
 pub fn history_of(text: &str) -> History {
     let mut script = Script {
         recorder: Recorder::new(setup(text)),
@@ -48,7 +59,7 @@ pub fn history_of(text: &str) -> History {
     };
     for line in text.lines() {
         let words: Vec<&str> = line.split_whitespace().collect();
-        // Lines of one word describe the group.
+        // Lines of a single word describe the setup.
         if words.len() < 2 && !matches!(words[..], ["panic" | "log"]) {
             continue;
         }
@@ -140,14 +151,14 @@ pub(crate) struct Script {
     recorder: Recorder,
     /// The controller's last leader epoch and partition epoch.
     pub(crate) epochs: (i32, i32),
-    /// The leader and the ISR that it named last.
+    /// The controller's latest leader and ISR.
     pub(crate) leader: Option<NodeName>,
     pub(crate) isr: Vec<NodeName>,
     /// The step that causes the events.
     cause: Option<EventId>,
     /// The number of different keys, if records have one.
     keys: Option<u64>,
-    /// The record at each place.
+    /// The id of the record at each offset.
     records: BTreeMap<(TopicPartition, Offset), RecordId>,
     at: u64,
 }
@@ -247,7 +258,7 @@ impl Script {
         self.event("trial", kind);
     }
 
-    /// Returns the places that a word names, with their records.
+    /// Returns the deliveries for the offsets that a word names.
     fn records_of(&mut self, word: &str) -> Vec<Delivery> {
         let (places, id) = match word.split_once('=') {
             Some((places, id)) => (places, Some(id.parse::<RecordId>().unwrap())),
@@ -414,7 +425,7 @@ impl Script {
                     owners: holders(words, '='),
                 }
             }
-            // `reconciles 3 billing/1=orders-0 billing/2~orders-1`: the second must give its partition up
+            // `reconciles 3 billing/1=orders-0 billing/2~orders-1`: the second member must revoke its partition
             "reconciles" => GroupChange::Reconciling {
                 epoch: words[0].parse().unwrap(),
                 members: words
@@ -539,8 +550,8 @@ impl Script {
         }
     }
 
-    /// Records the final logs. `log 0..2 3=shop#9`: the records of orders-0; `log orders-1@0..2`: of another;
-    /// `log orders-1@`: an empty log. Keys follow a colon: `0:red`. A log ends behind its last record, or at `end=5`.
+    /// Records the final logs. `log 0..2 3=shop#9`: the records of orders-0; `log orders-1@0..2`: of another; `log
+    /// orders-1@`: an empty log. Keys follow a colon: `0:red`. A log ends after its last record, or at `end=5`.
     fn final_log(&mut self, words: &[&str]) {
         let mut logs: BTreeMap<TopicPartition, Vec<LoggedRecord>> = BTreeMap::new();
         let mut given_start = None;

@@ -3,7 +3,7 @@
 //! ```text
 //! b1 serves 0 committed                  reads the state of orders-0, with its start and the reason for it
 //! b1 locks 0..1 billing/1 1              the first delivery
-//! b1 unlocks 0..1 billing/1 accepted     or `archives`, if it is given up; a number behind says after which delivery
+//! b1 unlocks 0..1 billing/1 accepted     or `archives`; a trailing number is the delivery count
 //! b1 advances 2                          all records before it are finished
 //! billing/1 is-told 0..1 accepted        its acknowledgement has succeeded
 //! ```

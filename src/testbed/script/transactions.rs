@@ -4,14 +4,14 @@
 //! shop initialises till-1               it has this transactional.id
 //! shop cannot-initialise till-1 TimeoutException
 //! shop opens                            beginTransaction()
-//! shop ends commit                      the call and its answer; `abort` likewise
-//! shop tries-to commit                  the call; no answer
-//! shop fails-to commit                  its answer is an error
+//! shop ends commit                      the call and its result; `abort` likewise
+//! shop tries-to commit                  the call; no result
+//! shop fails-to commit                  its result is an error
 //! billing/1 adds 5                      offsets of orders-0 to its transaction
 //! billing/1 makes billing/1#0 from 2    a record that it sends for the one that it processes, orders-0@2
 //! b1 decides till-1 abort timeout       as a coordinator, and why: `asked`, `timeout`, `replaced`
-//! b1 lacks-marker till-1 orders-0 NotEnoughReplicasException   the partition did not take it
-//! b1 gets-marker till-1 orders-0        it took the marker after such an error
+//! b1 lacks-marker till-1 orders-0 NotEnoughReplicasException   the partition rejected it
+//! b1 gets-marker till-1 orders-0        it accepted the marker after such an error
 //! b1 takes 7@0..1 7@2:commit            as the leader of orders-0, a batch and a marker of producer 7
 //! b1 rebuilds 7=1~0 8=-~- 2             producer 7 has its last record at 1 and is open from 0; an abort is listed at 2
 //! b1 holds orders-0 3 7@0..1 7@2:commit the last stable offset, and the batches and markers of producers by their id
@@ -157,7 +157,7 @@ impl Script {
         true
     }
 
-    /// Returns the last event by which the record was begun.
+    /// Returns the latest `Processing` event of the record.
     fn processing(&self, word: &str) -> EventId {
         let wanted = reach(word);
         self.find(|kind| {

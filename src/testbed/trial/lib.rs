@@ -1,4 +1,18 @@
-//! Runs one trial from plan to verdicts: the cluster's machines, the clients' programs and the faults.
+//! Runs one trial from plan to verdicts: the cluster, its clients and the injected faults.
+//!
+//! [`run_trial`] runs one plan with one seed, and [`sweep`] runs many on several threads.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `runner` | sets up the simulation and drives its phases: load, heal, drain and check |
+//! | `cluster` | the machines, and Retrial's own brokers on them |
+//! | `apache` | Apache Kafka's brokers on the simulated kernel, as an alternative |
+//! | `workload` | simulated producers, consumers and admin operations; detects when a trial is quiescent |
+//! | `programs` | real client programs on the simulated kernel |
+//! | `real_time` | real programs as ordinary processes or containers, in real time |
+//! | `services` | simulated HTTP services that real programs call |
+//! | `nemesis` | executes the plan's steps: injects and heals faults |
+//! | `watch` | matches events against the triggers of steps |
 
 mod apache;
 mod cluster;

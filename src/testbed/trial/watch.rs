@@ -46,7 +46,7 @@ impl Watch {
         self.seen == self.count
     }
 
-    /// Returns the progress in words: `acked reached 19 of 25`.
+    /// Describes the progress, such as `acked reached 19 of 25`.
     pub(crate) fn progress(&self) -> String {
         let of = self.of.as_ref().map(|of| format!(" of {of}")).unwrap_or_default();
         let record = self.record.as_ref().map(|at| format!(" at {at}")).unwrap_or_default();
@@ -54,7 +54,7 @@ impl Watch {
     }
 }
 
-/// An event of a trial for which a step could wait.
+/// An event of a trial that could trigger a step.
 #[derive(Clone, Debug)]
 pub struct Occurrence {
     /// The name of the event in scenario files.
@@ -63,7 +63,7 @@ pub struct Occurrence {
     pub at: u64,
     /// The machine that recorded it.
     pub node: NodeName,
-    /// The topic of an event that is about a partition.
+    /// The topic, if the event concerns a partition.
     pub topic: Option<TopicName>,
     of: String,
     count: u64,
@@ -77,7 +77,7 @@ impl Occurrence {
     }
 }
 
-/// Returns all events of the load for which a step could wait, in their order.
+/// Returns all events of the load phase that could trigger a step, in order.
 pub fn occurrences(history: &History) -> Vec<Occurrence> {
     let load = history.events.iter().take_while(|event| {
         !matches!(event.kind.trial(), Some(TrialEvent::Phase { phase }) if *phase != Phase::Load)
@@ -141,7 +141,7 @@ fn name_of_cluster(decision: &ClusterEvent) -> EventName {
     }
 }
 
-/// Returns the topic or the broker on which the controller has decided.
+/// Returns the topic or broker that a metadata change concerns.
 fn subject_of(decision: &ClusterEvent) -> &str {
     match decision {
         ClusterEvent::TopicDeleted { topic } => topic,
@@ -275,7 +275,7 @@ fn concerns(event: &Event, of: &str) -> bool {
     let is_on = node == of || node.strip_prefix(of).is_some_and(|rest| rest.starts_with('/'));
     is_there
         || match &event.kind {
-            // Any broker may record the controller's decision: the event is not about the broker that does.
+            // Any broker may report a metadata change, so the reporting broker is irrelevant.
             EventKind::Partition { change, .. } => brokers_of(change).any(|broker| **broker == *of),
             EventKind::Cluster(decision) => subject_of(decision) == of,
             EventKind::Group { group, .. } => is_on || **group == *of,
@@ -284,7 +284,7 @@ fn concerns(event: &Event, of: &str) -> bool {
         }
 }
 
-/// Returns the brokers that gained or lost something by a decision on a partition.
+/// Returns the brokers that a partition change made leader, or added to or removed from the ISR.
 fn brokers_of(change: &PartitionChange) -> impl Iterator<Item = &NodeName> {
     let (these, without): (&[NodeName], &[NodeName]) = match change {
         PartitionChange::Elected { leader, .. } => (leader.as_slice(), &[]),

@@ -1,4 +1,4 @@
-//! The fetches of a consumer: its positions, and the records that it gets.
+//! Infers a consumer's positions and received records from its Fetch requests and responses.
 
 use kafka_protocol::messages::{
     FetchRequest, FetchResponse, fetch_response::AbortedTransaction, fetch_response::PartitionData,
@@ -15,11 +15,11 @@ use crate::wire::{Origin, Wire};
 /// `isolation.level=read_committed` on the wire.
 const READ_COMMITTED: i8 = 1;
 
-/// The partitions of a fetch session, with the offset that the client gave last. Its requests leave out those that stay as
-/// they are (KIP-227).
+/// The partitions of a fetch session, each with its latest fetch offset. Incremental requests omit unchanged partitions
+/// (KIP-227).
 pub(crate) type Session = SortedMap<TopicPartition, Offset>;
 
-/// A fetch that waits for its response, which belongs to these offsets whatever happens meanwhile.
+/// A Fetch in flight. Its response is interpreted against these offsets, whatever happens meanwhile.
 pub(crate) struct Fetch {
     reads_committed: bool,
     partitions: SortedMap<TopicPartition, (Offset, Attribution)>,
@@ -59,7 +59,7 @@ impl Wire {
         Fetch { reads_committed, partitions }
     }
 
-    /// Notes where a client goes on, if that is not after its last records.
+    /// Records a position change if a fetch does not continue after the last records received.
     fn fetches_from(
         &mut self,
         connection: u64,
@@ -112,7 +112,7 @@ impl Wire {
                 let fetched = self.records(fetch, &partition, from, data);
                 let reader = &mut self.readers[of.reader];
                 let is_assigned = reader.has(&origin.client, &partition);
-                // A fetch from before a rebalance serves the new assignment too, if that begins at the same offset.
+                // A fetch from before a rebalance also serves the new assignment, if that starts at the same offset.
                 if is_assigned
                     && !fetched.records.is_empty()
                     && reader.cursor(&partition).may_begin_at(from)
@@ -130,7 +130,8 @@ impl Wire {
         }
     }
 
-    /// Returns the records that a client gives to its program: no markers, and no aborted ones if it reads committed ones.
+    /// Returns the records that a client passes to the application: no control records, and with `read_committed` no
+    /// aborted ones.
     fn records(
         &mut self,
         fetch: &Fetch,
@@ -161,11 +162,11 @@ impl Wire {
     }
 }
 
-/// The aborted transactions of a fetched part of a log, as a consumer with `read_committed` follows them.
+/// Tracks the aborted transactions in a fetch response, as a consumer with `read_committed` does.
 struct Aborted {
-    /// The latest first.
+    /// The transactions not reached yet, latest first.
     coming: Vec<AbortedTransaction>,
-    /// Producers whose records are hidden now.
+    /// The producers whose records are currently filtered out.
     open: Vec<i64>,
 }
 

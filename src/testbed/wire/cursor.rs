@@ -1,27 +1,27 @@
 //! A consumer's position in one partition, and the evidence for why it moves.
 //!
-//! `seek()`, `pause()` and `poll()` send no request, and clients fetch ahead and discard what they fetched. So a fetch from
-//! an unexpected offset gets a reason only if the wire has seen one:
+//! `seek()`, `pause()` and `poll()` send no request, and clients prefetch records that they may later discard. So a
+//! fetch from an unexpected offset is given a reason only if the traffic shows one:
 //!
-//! | the fetch | evidence | result |
+//! | fetch | evidence | result |
 //! |---|---|---|
-//! | first of an assignment | the committed offset | `Committed` |
-//! | first, or after "out of range" | an end of the log that it asked for, and no usable commit | a reset |
-//! | first | it did not ask for the commit, or goes on within what it had fetched | `Seek` |
-//! | later | another offset that it has just asked for | `Seek` or `LogTruncated` |
-//! | back | the record there is not done, or its transaction was aborted | `Unhandled` |
-//! | back | it began there before, and has since processed and committed that record | no reason: its polls are not monotone |
+//! | first of an assignment | it is at the committed offset | `Committed` |
+//! | first, or after "out of range" | it is at a log end that was looked up, and there is no usable commit | a reset |
+//! | first | the commit was not fetched, or the offset is within what was prefetched | `Seek` |
+//! | later | the offset was just looked up | `Seek` or `LogTruncated` |
+//! | backwards | the record there is unprocessed, or its transaction was aborted | `Unhandled` |
+//! | backwards | an earlier start offset, whose record is processed and committed | none: polls are not monotonic |
 //! | any other | | uncertain |
 //!
-//! A client that falls back to a stale start offset looks like a program that replays its committed work from there, so such
-//! a replay counts as not monotone too.
+//! A client that falls back to a stale start offset is indistinguishable from a program that replays its committed work
+//! from there, so such a replay also counts as not monotonic.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use retrial_history::{Delivery, PositionReason};
 use retrial_types::Offset;
 
-/// The number of looked-up offsets that are kept. Programs that watch their lag ask all the time.
+/// The number of looked-up offsets that are kept. Programs that monitor their lag look up offsets constantly.
 const MOST_LOOKUPS: usize = 8;
 
 #[derive(Default)]
@@ -30,34 +30,34 @@ pub(crate) struct Cursor {
     position: Option<Position>,
     /// The connection of the last fetch.
     pub connection: Option<u64>,
-    /// The position when the last assignment ended. Clients may keep the records that they had fetched.
+    /// The position when the last assignment ended. Clients may keep their prefetched records.
     reached: Option<Offset>,
     /// The last committed offset that the consumer knows.
     committed: Option<Offset>,
     /// The highest offset that it has committed itself in this assignment.
     own_commit: Option<Offset>,
-    /// The offsets at which it began to fetch in this assignment: after a move, or from another broker.
+    /// The offsets at which it started fetching in this assignment: after a move, or on a new connection.
     starts: BTreeSet<Offset>,
     /// The evidence since its last move.
     hints: Hints,
-    /// The records that it has received in this assignment; true for those that are done.
+    /// The records received in this assignment; true for those that have been processed.
     received: BTreeMap<Offset, bool>,
-    /// A response that did not fit the position when it came. The client may have kept it.
+    /// A response that did not match the position when it arrived. The client may have kept it.
     late: Option<Fetched>,
 }
 
 #[derive(Default)]
 struct Hints {
-    /// True if it has asked for the committed offset.
+    /// True if it has fetched the committed offset.
     has_asked: bool,
-    /// The offset in the response. A commit of its own may follow before it fetches.
+    /// The offset in that response. The consumer may commit another one before it fetches records.
     committed: Option<Offset>,
-    /// The offsets that it has looked up, with the reason that each would be.
+    /// The offsets that it has looked up, each with the reason that a move to it would get.
     lookups: Vec<(Offset, PositionReason)>,
     is_out_of_range: bool,
 }
 
-/// A client may go on from any offset in this range, which has only markers, aborted records and gaps.
+/// A client may continue from any offset in this range, which holds only markers, aborted records and gaps.
 #[derive(Clone, Copy)]
 struct Position {
     after_records: Offset,
@@ -86,21 +86,21 @@ impl Fetched {
     }
 }
 
-/// Why a consumer fetches from another offset than its position.
+/// Why a consumer fetches from an offset other than its position.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Move {
     For(PositionReason),
-    /// The application's `seek()` and a bug of the client look the same.
+    /// A `seek()` by the application cannot be distinguished from a client bug.
     Uncertain,
-    /// It reads again what it has processed and committed.
+    /// It rereads records that it has processed and committed.
     Unjustified,
 }
 
-/// The facts about a consumer that decide how its moves are read.
+/// The facts about a consumer that determine how its moves are interpreted.
 #[derive(Clone, Copy)]
 pub(crate) struct Context {
     pub is_member: bool,
-    /// True if the wire learns which of its records are done.
+    /// True if effects reveal which of its records have been processed.
     pub shows_work: bool,
 }
 
@@ -109,12 +109,12 @@ impl Cursor {
         self.position.is_some()
     }
 
-    /// True if a fetch from this offset goes on where the last one ended.
+    /// True if a fetch from this offset continues where the last one ended.
     pub(crate) fn is_at(&self, offset: Offset) -> bool {
         self.position.is_some_and(|position| position.has(offset))
     }
 
-    /// True if the consumer has no position yet, and has learnt this offset as one to begin with.
+    /// True if the consumer has no position yet, and has obtained this offset as a possible start.
     pub(crate) fn may_begin_at(&self, offset: Offset) -> bool {
         !self.has_position() && (self.is_committed(offset) || self.lookup(offset).is_some())
     }
@@ -123,7 +123,7 @@ impl Cursor {
         [self.committed, self.hints.committed].contains(&Some(offset))
     }
 
-    /// Returns the reason that the consumer's latest lookup of this offset would be.
+    /// Returns the reason implied by the consumer's latest lookup of this offset.
     pub(crate) fn lookup(&self, offset: Offset) -> Option<PositionReason> {
         self.hints.lookups.iter().rfind(|(found, _)| *found == offset).map(|(_, why)| *why)
     }
@@ -148,7 +148,7 @@ impl Cursor {
         self.own_commit = self.own_commit.max(Some(offset));
     }
 
-    /// Notes the connection of a fetch, and returns that of the fetch before.
+    /// Records the connection of a fetch, and returns that of the previous fetch.
     pub(crate) fn fetches_on(&mut self, connection: u64, offset: Offset) -> Option<u64> {
         let before = self.connection.replace(connection);
         if before != Some(connection) && self.is_at(offset) {
@@ -209,7 +209,7 @@ impl Cursor {
         Move::Uncertain
     }
 
-    /// True if there is a commit, and it is within the ends of the log as far as the consumer knows them.
+    /// True if there is a committed offset, and it is within the log bounds that the consumer has looked up.
     fn has_usable_commit(&self) -> bool {
         self.hints.committed.is_some_and(|committed| {
             self.hints.lookups.iter().all(|(end, why)| match why {
@@ -241,7 +241,8 @@ impl Cursor {
         }
     }
 
-    /// Returns the records of a response that fits the position, and advances it. Keeps any other response.
+    /// If the response matches the position, advances the position and returns the records. Otherwise keeps the
+    /// response.
     pub(crate) fn receive(&mut self, mut fetched: Fetched) -> Vec<Delivery> {
         if !self.is_at(fetched.from) {
             match &mut self.late {
@@ -263,8 +264,8 @@ impl Cursor {
         fetched.records
     }
 
-    /// Returns the kept response if a fetch from this offset shows that the client has used it, without the records that
-    /// it had received before.
+    /// Returns the kept response, minus records already received, if a fetch from this offset shows that the client
+    /// used it.
     pub(crate) fn take_late(&mut self, offset: Offset) -> Option<Fetched> {
         let mut late = self.late.take().filter(|late| late.end().has(offset))?;
         match self.position {

@@ -1,15 +1,15 @@
-//! Cuts the bytes of a connection into requests and responses.
+//! Splits the byte stream of a connection into Kafka's length-prefixed frames.
 
 use bytes::{Buf, Bytes, BytesMut};
 
-/// A longer frame is none of Kafka's (`socket.request.max.bytes`).
+/// A longer frame cannot be Kafka's (the default of `socket.request.max.bytes`).
 const LONGEST: usize = 100 << 20;
 
-/// The bytes of one direction that are no whole frame yet.
+/// Reassembles the frames of one direction of a connection.
 #[derive(Debug, Default)]
 pub struct Frames {
     buffer: BytesMut,
-    /// True if the bytes are not Kafka's, and are skipped.
+    /// True once the stream has turned out not to be Kafka's protocol. The rest is skipped.
     is_foreign: bool,
 }
 
@@ -21,7 +21,7 @@ impl Frames {
         }
     }
 
-    /// Returns the next whole frame, without its length.
+    /// Removes and returns the next complete frame, without its length prefix.
     pub fn take(&mut self) -> Option<Bytes> {
         let length = i32::from_be_bytes(*self.buffer.first_chunk()?);
         let Some(length) = usize::try_from(length).ok().filter(|length| *length <= LONGEST) else {

@@ -1,9 +1,9 @@
-//! Identifies the records that readers get from a log.
+//! Identifies the records that consumers read from a log.
 //!
-//! A simulated producer writes a record's identity into a header. A real program does not, and it may copy that header from
-//! its input. So a record is first matched against the records that real programs sent to its partition, and the header
-//! counts only if none matches. Batch checksums are of no use here: brokers change them when they recompress a batch,
-//! set its timestamps or compact it.
+//! A simulated producer writes a record's identity into a header. A real program does not, and it may copy that header
+//! from its input. So a record is first matched against the records that real programs sent to its partition, and the
+//! header counts only if none matches. Batch checksums are of no use here: brokers change them when they recompress a
+//! batch, set its timestamps or compact it.
 
 use std::{
     collections::VecDeque,
@@ -16,7 +16,7 @@ use retrial_protocol::batch::{Record, RecordHeader};
 use retrial_types::{Offset, Timestamp};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
-/// A record as a reader got it from a log.
+/// A record as it was read from a log.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs)]
 pub struct Stored<'a> {
@@ -68,11 +68,11 @@ pub(crate) struct Transmission {
 pub(crate) struct Identities {
     /// Transmissions whose offset is not known, oldest first.
     unplaced: HashMap<Content, VecDeque<Transmission>>,
-    /// The transmissions that were acknowledged at each offset. An offset is used again after a truncation.
+    /// The transmissions acknowledged at each offset. Offsets are reused after a truncation.
     acknowledged: HashMap<Offset, Vec<Transmission>>,
     /// Records with a known offset.
     placed: HashSet<RecordId>,
-    /// The identities that readers were given.
+    /// The ids already returned, so that all readers agree.
     read: HashMap<(Offset, Content, Timestamp), Option<RecordId>>,
 }
 
@@ -81,7 +81,8 @@ impl Identities {
         self.unplaced.entry(transmission.content).or_default().push_back(transmission);
     }
 
-    /// Notes the offset in a produce response. It holds another record if the leader took this one for a duplicate.
+    /// Records the offset from a Produce response. It holds a different record if the leader mistook this one for a
+    /// duplicate.
     pub(crate) fn acknowledged(&mut self, transmission: &Transmission, offset: Offset) {
         if let Some(unplaced) = self.unplaced.get_mut(&transmission.content)
             && let Some(index) = unplaced.iter().position(|it| it == transmission)
@@ -108,8 +109,8 @@ impl Identities {
         id
     }
 
-    /// Returns the record that was acknowledged at the offset, or else the oldest one without an offset: a reader may get
-    /// a record before its producer gets the response.
+    /// Returns the record that was acknowledged at the offset, or else the oldest one without an offset: a consumer may
+    /// read a record before its producer gets the response.
     fn find(
         &mut self,
         offset: Offset,

@@ -1,17 +1,29 @@
-//! Reads what a real client says to brokers, and tells it as the events that a simulated client would record.
+//! Infers from a real client's Kafka traffic the events that a simulated client would record.
 //!
-//! A [`Wire`] belongs to one machine. It gets the bytes of all of its connections, and returns events: sends and
-//! acknowledgements, positions, polls, commits, assignments, transactions. So stories, guarantees and causes are the same
-//! for a program in any language. A process may have several producers (`producers.rs`) and groups (`readers.rs`), so each
-//! event comes with the name of its client.
+//! A [`Wire`] belongs to one machine. It is fed the bytes of all of its connections, and returns events: sends,
+//! acknowledgements, positions, polls, commits, assignments and transactions. Timelines, guarantees and causes
+//! therefore work the same for a program in any language. A process may have several producers and groups, so each
+//! event carries the name of its client.
 //!
-//! Some of a client's life is not on the wire, and is told as well as it can be known:
-//! - A poll is told when the records arrive. The program may get them later, in smaller batches.
-//! - A send is told when its batch leaves. Records that never left a buffer are not known.
-//! - A member of KIP-848 does not say why it leaves; it counts as closed.
-//! - Whether a record is sent again (`sends.rs`) and why a consumer moves (`cursor.rs`) is inferred by fixed rules. Where these
-//!   do not decide, an `Uncertain` event says so.
-//! - A commit's kind is not known; it counts as one that the program waited for.
+//! Some of a client's behaviour is not visible on the wire, and is approximated:
+//! - A poll is reported when the records arrive. The application may get them later, in smaller batches.
+//! - A send is reported when its batch is transmitted. Records that never leave the buffer are not seen.
+//! - A KIP-848 member does not say why it leaves, so it counts as closed.
+//! - Retries and position changes are inferred by fixed rules. Where those are inconclusive, an `Uncertain` event says
+//!   so.
+//! - Every commit counts as synchronous.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `wire`, `frames`, `topics` | framing, matching responses to requests, and topic ids |
+//! | `producers`, `readers` | distinguish the producers and the consumer groups of one process |
+//! | `producing`, `sends` | Produce requests; whether a record is new, a retry or a resend |
+//! | `transactions` | the transaction APIs |
+//! | `consuming`, `cursor` | Fetch requests; why a consumer's position moves |
+//! | `offsets` | offset commits and lookups |
+//! | `membership`, `reconciling` | the classic group protocol, and that of KIP-848 |
+//! | `identity`, `written` | record ids and client settings, shared by all programs of a trial |
+//! | `seen` | the keys and values of records, for attributing effects |
 
 mod consuming;
 mod cursor;

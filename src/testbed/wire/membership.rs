@@ -21,10 +21,10 @@ const CONSUMER: &str = "consumer";
 /// One consumer that subscribes.
 #[derive(Default)]
 pub(crate) struct Member {
-    /// Empty until its coordinator has given it one.
+    /// Empty until the coordinator has assigned one.
     pub id: StrBytes,
     pub client: Arc<str>,
-    /// The connection on which it joined last.
+    /// The connection on which it last joined.
     connection: u64,
     /// `None` outside of the group.
     pub generation: Option<i32>,
@@ -40,7 +40,7 @@ pub(crate) struct MemberAt {
 }
 
 impl Reader {
-    /// Notes that a member reads no other partitions any more.
+    /// Revokes all of a member's partitions except `kept`.
     pub(crate) fn keep(&mut self, member: usize, kept: &SortedSet<TopicPartition>) {
         let partitions = self.take_away(member, kept);
         if !partitions.is_empty() {
@@ -61,7 +61,7 @@ impl Reader {
         partitions
     }
 
-    /// Adds partitions to a member, and records those of all members in its generation.
+    /// Adds partitions to a member, and reports the combined assignment of the process's members in that generation.
     pub(crate) fn assign(
         &mut self,
         member: usize,
@@ -88,14 +88,14 @@ impl Reader {
         }
     }
 
-    /// Notes that the coordinator does not know a member any more.
+    /// Handles a member that the coordinator has fenced or no longer knows.
     pub(crate) fn lose(&mut self, member: usize, code: ResponseError) {
         self.lose_all_but(member, &SortedSet::new());
         let reason = LeaveReason::Fenced(exception_of(code).into());
         self.withdraw(member, ClientEvent::LeftGroup { reason });
     }
 
-    /// Takes a member out of the group. The event is recorded if it was the last one of the process.
+    /// Removes a member from the group. The event is reported only for the process's last member.
     pub(crate) fn withdraw(&mut self, member: usize, event: ClientEvent) {
         self.keep(member, &SortedSet::new());
         let was_member = self.members[member].generation.take().is_some();
@@ -114,8 +114,8 @@ impl Wire {
         Some(MemberAt { reader, member })
     }
 
-    /// Returns the member that asks to join, with either protocol. One that has lost its id is known by its connection,
-    /// or takes the place of one whose connection is closed.
+    /// Returns the member that is joining, with either protocol. One that has lost its id is recognised by its
+    /// connection, or replaces a member whose connection is closed.
     pub(crate) fn enter(
         &mut self,
         origin: &Origin,
@@ -145,7 +145,7 @@ impl Wire {
         MemberAt { reader, member }
     }
 
-    /// A client that joins again has given up the partitions that it does not name as its own.
+    /// Handles a JoinGroup request. A rejoining member has revoked the partitions that it does not list as owned.
     pub(crate) fn join(&mut self, origin: &Origin, request: &JoinGroupRequest) -> Option<About> {
         if *request.protocol_type != *CONSUMER {
             return None;
@@ -189,7 +189,7 @@ impl Wire {
         reader.assign(at.member, generation, partitions);
     }
 
-    /// A member that its coordinator does not know any more has lost its partitions.
+    /// Handles a Heartbeat response. A member that the coordinator no longer knows has lost its partitions.
     pub(crate) fn beat(&mut self, at: MemberAt, generation: i32, response: &HeartbeatResponse) {
         use ResponseError::{FencedInstanceId, IllegalGeneration, UnknownMemberId};
         let reader = &mut self.readers[at.reader];

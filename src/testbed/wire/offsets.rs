@@ -10,11 +10,11 @@ use retrial_types::{Offset, TopicPartition};
 
 use crate::wire::{About, Origin, Wire, outcome};
 
-/// The timestamps with which a client asks for the ends of a log (`ListOffsetsRequest`).
+/// The special timestamps that select the end and the start of a log (`ListOffsetsRequest`).
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 
-/// Offsets on their way to a coordinator.
+/// An offset commit in flight.
 pub(crate) struct Commit {
     reader: usize,
     /// The member that commits, and its generation at that time.
@@ -22,7 +22,7 @@ pub(crate) struct Commit {
     offsets: Vec<OffsetReach>,
 }
 
-/// A request for an offset in a log, with the reason that a move to it would have.
+/// A ListOffsets lookup, with the reason that a move to its result would get.
 pub(crate) struct Lookup {
     partition: TopicPartition,
     why: PositionReason,
@@ -46,7 +46,7 @@ impl Wire {
         let index = self.reader(origin, &request.group_id);
         let member = self.member(&request.group_id, &request.member_id);
         let reader = &mut self.readers[index];
-        // A client may commit where a reset has put it, before it fetches from there.
+        // A client may commit the result of a reset before it fetches from there.
         for OffsetReach { partition, offset } in &offsets {
             let cursor = reader.cursor(partition);
             if !cursor.has_position()
@@ -111,7 +111,7 @@ impl Wire {
         }
         for (group, partition, offset) in found {
             let reader = self.reader(origin, group);
-            // -1 stands for none.
+            // -1 means that there is no committed offset.
             let offset = (offset >= 0).then_some(Offset(offset));
             self.readers[reader].cursor(&partition).learnt_commit(offset);
         }
@@ -149,7 +149,8 @@ impl Wire {
         }
     }
 
-    /// A consumer goes back to the end of its leader epoch if the log was truncated there (KIP-320).
+    /// Handles an OffsetForLeaderEpoch response. After a truncation, a consumer rewinds to the end of its epoch
+    /// (KIP-320).
     pub(crate) fn epoch_ends(&mut self, origin: &Origin, response: &OffsetForLeaderEpochResponse) {
         for topic in &response.topics {
             for one in topic.partitions.iter().filter(|one| one.error_code == 0) {
@@ -160,7 +161,7 @@ impl Wire {
         }
     }
 
-    /// These requests name no group, so each reader that may have sent one learns the offset.
+    /// These requests name no group, so the offset is recorded for every reader that may have sent one.
     fn looked_up(
         &mut self,
         origin: &Origin,

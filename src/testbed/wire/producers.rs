@@ -1,7 +1,7 @@
-//! Tells the producers of one process apart.
+//! Distinguishes the producers of one process.
 //!
-//! Order, retries and transactions are promised per producer. The first one has the machine's name, and further ones are named
-//! `MACHINE+producer-2` and so on. A producer that takes the place of a closed one keeps its name.
+//! Ordering, idempotence and transactions are guaranteed per producer. The first has the machine's name, and others are
+//! named `MACHINE+producer-2` and so on. A producer that replaces a closed one inherits its name.
 
 use std::sync::Arc;
 
@@ -63,7 +63,7 @@ impl Wire {
         index
     }
 
-    /// Returns how certain it is that a batch is this producer's, 0 being best; `None` if it is another one's.
+    /// Ranks how likely a batch is to be this producer's, 0 being best; `None` if it cannot be.
     fn rank(&self, producer: &Producer, origin: &Origin, id: Option<i64>) -> Option<u8> {
         if id.is_some_and(|id| producer.ids.contains(&id)) {
             return Some(0);

@@ -1,4 +1,4 @@
-//! A producer as its requests show it: records on their way, their acknowledgements and retries.
+//! Infers a producer's sends, acknowledgements and retries from its Produce requests and responses.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::identity::{Stored, Transmission};
 use crate::sends::{Numbered, Outgoing, Relation, Scope};
 use crate::wire::{About, Origin, Wire, failure};
 
-/// A batch in a request that waits for its response.
+/// A batch in flight.
 pub(crate) struct Sending {
     partition: TopicPartition,
     records: Vec<InFlight>,
@@ -43,7 +43,7 @@ impl Wire {
         if request.acks != 0 {
             return Some(About::Produce(sendings));
         }
-        // There is no response, and the client counts them as sent.
+        // With acks=0 there is no response, and the client considers the records sent.
         for sending in &sendings {
             self.acknowledge(sending, None);
         }
@@ -113,7 +113,7 @@ impl Wire {
         Some(Sending { partition: partition.clone(), records })
     }
 
-    /// Reports sequence numbers that a producer has used up without sending their records.
+    /// Reports a gap in a producer's sequence numbers, which means that it dropped records before sending them.
     fn check_sequence(
         &mut self,
         producer: usize,
@@ -142,7 +142,7 @@ impl Wire {
         transaction.map_or_else(|| Scope::Client(Arc::clone(&origin.client)), Scope::Transaction)
     }
 
-    /// Returns the send of a record that its sequence number does not identify, and records it if it is new.
+    /// Finds the send for a record that its sequence number does not identify, and reports the send if it is new.
     fn send_of(&mut self, origin: &Origin, outgoing: &Outgoing, record: &Record) -> usize {
         if self.producers[outgoing.producer].is_transactional() {
             self.begin_transaction(outgoing.producer);
@@ -223,7 +223,7 @@ impl Wire {
         }
     }
 
-    /// Notes that a batch was rejected or has lost its connection, except for the records that were sent again since.
+    /// Marks a batch as failed after an error or a disconnect, except for records that have been retransmitted since.
     pub(crate) fn fail(&mut self, sending: &Sending, error: &Failure) {
         for InFlight { send, count, .. } in &sending.records {
             if self.sends.all[*send].transmissions == *count {
@@ -260,7 +260,7 @@ impl Wire {
         }
     }
 
-    /// Ends a send whose outcome the program never learnt.
+    /// Ends a send with an unknown outcome.
     fn give_up(&mut self, send: usize) {
         if self.sends.give_up(send) {
             let error = last_error(self.sends.all[send].failed.as_ref());
@@ -277,7 +277,7 @@ impl Wire {
     }
 }
 
-/// Returns why a client did not wait for a request any longer.
+/// Returns the error of the last attempt, or a timeout if it got no response.
 fn last_error(failed: Option<&Failure>) -> Failure {
     failed.cloned().unwrap_or_else(|| "TimeoutException".into())
 }

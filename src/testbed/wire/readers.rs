@@ -1,8 +1,8 @@
-//! Tells the consumers of one process apart.
+//! Distinguishes the consumers of one process.
 //!
-//! All consumers of one group are one [`Reader`], because the coordinator's events name only their machine. The reader of the
-//! scenario's group has the machine's name, and those of other groups are named `MACHINE+GROUP`. A fetch names no group: it
-//! belongs to the reader that has the partition under the same client id.
+//! All consumers of one group are one [`Reader`], because the coordinator's events name only their machine. The reader
+//! of the scenario's group has the machine's name, and those of other groups are named `MACHINE+GROUP`. A fetch names
+//! no group: it belongs to the reader that has the partition under the same client id.
 
 use std::sync::Arc;
 
@@ -15,11 +15,11 @@ use crate::cursor::{Context, Cursor, Move};
 use crate::membership::Member;
 use crate::wire::{Origin, Wire};
 
-/// The consumers of a process that have one group.
+/// The consumers of a process that belong to one group.
 #[derive(Default)]
 pub(crate) struct Reader {
     pub node: NodeName,
-    /// `None` for the first reader of a program that the scenario gives no group.
+    /// `None` for the first reader of a program that has no group in the scenario.
     pub group: Option<Arc<str>>,
     /// Empty if the application assigns the partitions itself.
     pub members: Vec<Member>,
@@ -29,10 +29,10 @@ pub(crate) struct Reader {
     pub group_connections: SortedSet<u64>,
     pub fetch_connections: SortedSet<u64>,
     pub cursors: SortedMap<TopicPartition, Cursor>,
-    /// True if the last records may still be in the program's hands.
+    /// True if the application may still be processing the last records.
     pub is_busy: bool,
     is_uncertain: bool,
-    /// The events that the message in hand has shown so far.
+    /// The events inferred from the current message so far.
     pub events: Vec<EventKind>,
 }
 
@@ -67,8 +67,8 @@ impl Reader {
         self.members.iter().any(|it| *it.client == *client && it.assigned.contains(partition))
     }
 
-    /// Returns how well a fetch fits, for comparison with the readers that have the same client id and partition. The
-    /// strongest evidence comes first.
+    /// Scores how well a fetch matches this reader, for comparison with others that have the same client id and
+    /// partition. The strongest evidence comes first.
     fn fit(&self, origin: &Origin, partition: &TopicPartition, offset: Offset) -> [bool; 7] {
         let connection = origin.connection;
         let cursor = self.cursors.get(partition);
@@ -87,9 +87,9 @@ impl Reader {
         ]
     }
 
-    /// Records that the consumer goes on from another offset than its position.
+    /// Reports that the consumer continues from an offset other than its position.
     ///
-    /// `is_alone` is false if the fetch may be one of another consumer in the process.
+    /// `is_alone` is false if the fetch may be from another consumer in the process.
     pub(crate) fn move_to(
         &mut self,
         partition: &TopicPartition,
@@ -137,7 +137,7 @@ impl Reader {
 }
 
 impl Wire {
-    /// Returns the index of a group's reader, which this client belongs to from now on.
+    /// Returns the index of a group's reader, and associates this client with it.
     pub(crate) fn reader(&mut self, origin: &Origin, group: &str) -> usize {
         let known = self.readers.iter().position(|it| it.group.as_deref() == Some(group));
         let index = known.unwrap_or_else(|| {
@@ -149,8 +149,8 @@ impl Wire {
         index
     }
 
-    /// Returns the reader that fetches a partition. `None` for a consumer without a group beside those with one, such as
-    /// the one that restores the state of Kafka Streams.
+    /// Returns the reader that fetches a partition. `None` for a groupless consumer in a process that also has group
+    /// members, such as the restore consumer of Kafka Streams.
     pub(crate) fn attribute(
         &self,
         origin: &Origin,
@@ -175,7 +175,7 @@ impl Wire {
         })
     }
 
-    /// Notes that the program uses a reader's group.
+    /// Records that the program uses a reader's group.
     pub(crate) fn note_group(&self, reader: usize) {
         let Reader { node, group: Some(group), cursors, .. } = &self.readers[reader] else {
             return;
@@ -188,19 +188,19 @@ impl Wire {
         }
     }
 
-    /// True if no consumer of the process has asked to join a group.
+    /// True if no consumer of the process has tried to join a group.
     pub(crate) fn has_no_group(&self) -> bool {
         self.readers.iter().all(|reader| reader.members.is_empty())
     }
 
-    /// True if the wire learns which records of this partition the reader has finished. The effects are those of the
-    /// scenario's group, and of the records that it forwards to other topics.
+    /// True if effects reveal which records of this partition the reader has processed. They cover the scenario's
+    /// group, and the records that it forwards to other topics.
     pub(crate) fn shows_work(&self, reader: usize, partition: &TopicPartition) -> bool {
         let mut of_scenario = self.readers[0].cursors.keys();
         self.has_effects && (reader == 0 || of_scenario.all(|it| it.topic != partition.topic))
     }
 
-    /// Notes that the program has shown all effects of a record.
+    /// Marks a record as processed: all of its effects have been observed.
     pub fn processed(&mut self, partition: &TopicPartition, offset: Offset) {
         let cursors = self.readers.iter_mut().filter_map(|it| it.cursors.get_mut(partition));
         cursors.for_each(|cursor| cursor.finish(offset));

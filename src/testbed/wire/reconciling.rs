@@ -1,7 +1,7 @@
-//! A member of KIP-848 as its heartbeats show it.
+//! Infers the assignment of a KIP-848 member from its heartbeats.
 //!
-//! It may read a partition from the response that assigns it. It has given a partition up when a heartbeat does not name
-//! it any more.
+//! It may read a partition once a response has assigned it. It has revoked a partition once a heartbeat no longer lists
+//! it.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use crate::readers::Reader;
 use crate::topics::Topics;
 use crate::wire::{About, Origin, Wire};
 
-/// The epochs of a member that joins, and of a static one that leaves for a while.
+/// The member epochs that mean "join" and "static member leaves temporarily".
 const JOINING: i32 = 0;
 const AWAY: i32 = -2;
 
@@ -55,7 +55,8 @@ impl Reader {
 }
 
 impl Wire {
-    /// Reads a heartbeat. Returns `None` if the member leaves, so that the response shows nothing.
+    /// Handles a ConsumerGroupHeartbeat request. Returns `None` if the member leaves, since the response is then
+    /// irrelevant.
     pub(crate) fn consumer_heartbeat(
         &mut self,
         origin: &Origin,

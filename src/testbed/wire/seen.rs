@@ -1,11 +1,11 @@
-//! The keys and values of records, which the history does not keep. Effects name records by them.
+//! The keys and values of records, which the history does not keep but the attribution of effects needs.
 
 use bytes::Bytes;
 use retrial_history::{Delivery, RecordId};
 use retrial_protocol::batch::Record;
 use rustc_hash::FxHashMap as HashMap;
 
-/// The key and the value of a record. A missing one is empty.
+/// The key and the value of a record. Null is represented as empty.
 #[derive(Default, Debug)]
 #[allow(missing_docs)]
 pub struct Content {

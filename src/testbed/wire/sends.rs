@@ -1,14 +1,13 @@
-//! Decides whether a record in a produce request is a new send, a retry, or the application's own resend.
+//! Decides whether a record in a Produce request is a new send, a client retry, or a resend by the application.
 //!
 //! 1. The same producer id, epoch, sequence number and content is a retry.
-//! 2. The same topic and content (key, value, headers) as a send that has failed, or has long waited for its response, is
-//!    that record again. Clients may encode it again, in another batch or for another partition.
-//!    So is a record with the content and the timestamp of an acknowledged one, if that one was first sent long ago and has
-//!    failed or waited: a client may discard a response, and retry its batch as it is.
-//! 3. Anything else is a new send, also under a sequence number that was used before.
+//! 2. The same topic and content (key, value, headers) as a failed or slow send is the same record. Clients may
+//!    re-encode it, in another batch or for another partition. So is a record with the content and the timestamp of a
+//!    slow or retried send that was acknowledged: a client may discard the response and retry its batch unchanged.
+//! 3. Anything else is a new send, even if it reuses a sequence number.
 //!
-//! Rule 2 is a guess if the program also sends that content on purpose more than once. The wire then reports that it is
-//! uncertain. If the scenario declares a producer's records `unique`, equal content is always the same record.
+//! Rule 2 is a guess if the program also sends that content repeatedly on purpose. That is reported as uncertain.
+//! If the scenario declares a program's records `unique`, equal content is always the same record.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -21,7 +20,7 @@ use crate::identity::Content;
 /// A client or an application may time out on a send that has no response after this time.
 const SLOW: Duration = Duration::from_secs(1);
 
-/// No client waits this long with a retry while it sends later records to the same partition.
+/// No client delays a retry this long while it sends later records to the same partition.
 const LONGEST_BACKOFF: Duration = Duration::from_secs(60);
 
 /// The producer id, the epoch and the sequence number of a record.
@@ -40,15 +39,15 @@ pub(crate) struct Outgoing {
     pub content: Content,
     pub timestamp: Timestamp,
     pub numbered: Option<Numbered>,
-    /// True if its client is known to retry a batch as it is. Others may set the timestamps, the order and the partitions
-    /// of its records again.
+    /// True if its client is known to retry batches unchanged. Other clients may reassign the timestamps, order and
+    /// partitions of their records.
     pub keeps_batches: bool,
 }
 
 /// Sends with equal content are compared only within one scope.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Scope {
-    /// The client id. A producer may get a new producer id and new connections between two tries.
+    /// The client id. A producer may get a new producer id and new connections between two attempts.
     Client(Arc<str>),
     Transaction(u64),
 }
@@ -61,7 +60,7 @@ pub(crate) struct Attempt {
     pub transmissions: u32,
     /// Why its last transmission failed.
     pub failed: Option<Failure>,
-    /// True while a request with it waits for a response.
+    /// True while a request that contains it awaits a response.
     is_in_flight: bool,
     /// When it was first sent.
     began: Duration,
@@ -81,7 +80,7 @@ enum Status {
     GivenUp,
 }
 
-/// The sends with one content.
+/// The sends that have the same content.
 #[derive(Default)]
 struct Equals {
     last: Option<usize>,
@@ -93,7 +92,7 @@ struct Equals {
     is_suspect: bool,
 }
 
-/// The relation of a record to the earlier sends, which it names by their index.
+/// How a record relates to an earlier send, which is given by its index.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Relation {
     New,
@@ -138,13 +137,13 @@ impl Attempt {
             && next.timestamp == self.last.timestamp
     }
 
-    /// True if this send may have waited in the client's buffer for long before the application sent `next`.
+    /// True if this send may have been buffered in the client for a long time before the application sent `next`.
     fn was_buffered(&self, next: &Outgoing) -> bool {
         let apart = u64::try_from(next.timestamp.0.saturating_sub(self.last.timestamp.0));
         self.status == Status::Open && apart.is_ok_and(|it| Duration::from_millis(it) >= SLOW)
     }
 
-    /// True if the client cannot be trying this send any more, because it has moved on to a later one.
+    /// True if the client can no longer be retrying this send, because it has moved on to a later one.
     fn is_passed_by(&self, later: &Outgoing, now: Duration) -> bool {
         match self.last.numbered.zip(later.numbered).filter(|_| later.keeps_batches) {
             Some((own, later)) => own.session != later.session || own.sequence >= later.sequence,
@@ -154,7 +153,7 @@ impl Attempt {
 }
 
 impl Sends {
-    /// Returns the send that has had this sequence number and content.
+    /// Returns the send with this sequence number and content.
     pub(crate) fn numbered(&self, record: &Outgoing) -> Option<usize> {
         let key = (record.partition.clone(), record.numbered?, record.content);
         self.by_number.get(&key).copied().filter(|it| self.all[*it].status != Status::GivenUp)
@@ -162,7 +161,7 @@ impl Sends {
 
     /// Compares a record with the sends of equal content. Also returns true if the result is a guess.
     ///
-    /// Timestamps decide only whether it was the client or the application that has sent a record again.
+    /// Timestamps decide only between a client retry and a resend by the application.
     pub(crate) fn compare(
         &mut self,
         scope: &Scope,
@@ -248,7 +247,7 @@ impl Sends {
         attempt.touched = now;
     }
 
-    /// Notes that the send's last transmission has failed. The client decides whether it tries again.
+    /// Records that the send's last transmission failed. The client may still retry.
     pub(crate) fn failed(&mut self, index: usize, error: Failure, now: Duration) {
         let attempt = &mut self.all[index];
         attempt.failed = Some(error);
@@ -287,7 +286,7 @@ impl Sends {
         self.open.iter().map(|index| (*index, &self.all[*index]))
     }
 
-    /// Returns the open sends that the client must have given up, since this later one is acknowledged.
+    /// Returns the open sends that the client must have abandoned, given that this later one was acknowledged.
     pub(crate) fn passed_by(&self, index: usize, now: Duration) -> Vec<usize> {
         let later = &self.all[index].last;
         let earlier = self.open.range(..index).copied().filter(|it| {

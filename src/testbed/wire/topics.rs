@@ -1,4 +1,4 @@
-//! Topics' names by their ids, which newer requests carry instead.
+//! Maps topic ids, which newer request versions use, to topic names.
 
 use kafka_protocol::messages::{MetadataResponse, TopicName};
 use retrial_types::{SortedSet, TopicPartition};
@@ -17,7 +17,7 @@ impl Topics {
         }
     }
 
-    /// Returns a partition of the topic that a message names, or whose id it has. `None` for an unknown id.
+    /// Returns a partition of the topic that a message gives by name or by id; `None` for an unknown id.
     pub(crate) fn partition(
         &self,
         name: &TopicName,

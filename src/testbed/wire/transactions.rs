@@ -1,4 +1,4 @@
-//! A transactional producer as its requests show it.
+//! Infers the calls of a transactional producer from its requests.
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ use crate::cursor::Cursor;
 use crate::wire::{About, Origin, Wire, outcome};
 
 impl Wire {
-    /// Notes a request that belongs to a transaction. The calls of a transaction are known by its first request.
+    /// Handles a request that belongs to a transaction. `beginTransaction()` sends nothing, so the first request
+    /// implies it.
     pub(crate) fn begin_transaction(&mut self, producer: usize) {
         if self.producers[producer].transaction.is_none() {
             self.transactions += 1;
@@ -110,7 +111,7 @@ impl Wire {
         self.tell_of_producer(producer, ProgramEvent::TransactionEnded { result, outcome });
     }
 
-    /// The work of an aborted transaction is undone, so the consumers of the process have a reason to go back.
+    /// An abort undoes the transaction's work, which justifies a rewind by the process's consumers.
     fn undo_work(&mut self) {
         let cursors = self.readers.iter_mut().flat_map(|reader| reader.cursors.values_mut());
         cursors.for_each(Cursor::undo_work);

@@ -1,4 +1,4 @@
-//! The conversation of one machine's clients with all brokers.
+//! Decodes the traffic between one machine's clients and all brokers.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -43,10 +43,10 @@ pub struct Wire {
     pub(crate) transactions: u64,
     /// The first one is that of the scenario's group.
     pub(crate) readers: Vec<Reader>,
-    /// True if the scenario says how the program shows its work.
+    /// True if the scenario declares the program's effects.
     pub(crate) has_effects: bool,
     pub(crate) seen: Seen,
-    /// The events that the bytes in hand have shown so far.
+    /// The events inferred from the current bytes so far.
     pub(crate) events: Vec<(NodeName, EventKind)>,
 }
 
@@ -66,7 +66,7 @@ pub(crate) struct Origin {
     pub connection: u64,
     /// Its `client.id`, which several clients of a process may share.
     pub client: Arc<str>,
-    /// True if its library is known to retry a batch as it is.
+    /// True if its client library is known to retry batches unchanged.
     pub keeps_batches: bool,
 }
 
@@ -76,8 +76,8 @@ struct Asked {
     about: About,
 }
 
-/// The subject of a request, as far as its response does not name it again. A `usize` is the index of a producer, an `i32`
-/// a generation.
+/// The context of a request that its response does not repeat. A `usize` is the index of a producer, and an `i32` is a
+/// generation.
 pub(crate) enum About {
     Metadata,
     CreateTopics(CreateTopicsRequest),
@@ -96,7 +96,7 @@ pub(crate) enum About {
     TransactionEnd(usize, TransactionResult),
 }
 
-/// Reads an answer, and returns nothing for one that cannot be read: the client will say so itself.
+/// An undecoded response. A malformed one is ignored here, since the client reports that itself.
 pub(crate) struct Answer {
     frame: Bytes,
     correlation: i32,
@@ -110,7 +110,8 @@ impl Answer {
 }
 
 impl Wire {
-    /// Makes the wire of a machine's process. `written` has the records of all machines, and `clock` returns the time.
+    /// Creates the decoder for one process of a machine. `written` is shared by all machines, and `clock` returns the
+    /// time since the trial began.
     pub fn new(
         machine: NodeName,
         written: Arc<Written>,
@@ -136,7 +137,8 @@ impl Wire {
         }
     }
 
-    /// Names the group that the scenario gives the program. `has_effects` is true if [`Wire::processed`] will be called.
+    /// Sets the group that the scenario declares for the program. `has_effects` is true if [`Wire::processed`] will be
+    /// called.
     pub fn expect_group(&mut self, group: Option<Arc<str>>, has_effects: bool) {
         self.readers[0].group = group;
         self.has_effects = has_effects;
@@ -147,12 +149,12 @@ impl Wire {
         self.sends.are_unique = are_unique;
     }
 
-    /// Notes where a new connection leads.
+    /// Records the broker address of a new connection.
     pub fn connected(&mut self, connection: u64, to: &Address) {
         self.connections.entry(connection).or_default().broker = Some(to.clone());
     }
 
-    /// Takes bytes that the program sent, and returns what it thereby did.
+    /// Decodes bytes that the program sent, and returns the events that they imply.
     pub fn sent(&mut self, connection: u64, bytes: &[u8]) -> Vec<(NodeName, EventKind)> {
         self.connections.entry(connection).or_default().requests.add(bytes);
         while let Some(frame) =
@@ -164,7 +166,7 @@ impl Wire {
         std::mem::take(&mut self.events)
     }
 
-    /// Takes bytes that the program received, and returns what it thereby learnt.
+    /// Decodes bytes that the program received, and returns the events that they imply.
     pub fn received(&mut self, connection: u64, bytes: &[u8]) -> Vec<(NodeName, EventKind)> {
         self.connections.entry(connection).or_default().responses.add(bytes);
         while let Some(frame) =
@@ -176,7 +178,7 @@ impl Wire {
         std::mem::take(&mut self.events)
     }
 
-    /// Notes that a connection is closed or broken. Its unanswered requests have an unknown outcome.
+    /// Handles a closed or broken connection. Its requests in flight have an unknown outcome.
     pub fn closed(&mut self, connection: u64) -> Vec<(NodeName, EventKind)> {
         let Some(closed) = self.connections.remove(&connection) else { return Vec::new() };
         self.sessions.remove(&connection);
@@ -207,7 +209,7 @@ impl Wire {
         std::mem::take(&mut self.seen)
     }
 
-    /// Notes that the program has ended in good order, and returns what it leaves unfinished.
+    /// Handles a graceful exit of the program, and returns the events that end its outstanding sends.
     pub fn ended(&mut self) -> Vec<(NodeName, EventKind)> {
         self.give_up_all(None);
         std::mem::take(&mut self.events)
@@ -253,11 +255,11 @@ impl Wire {
         Some(())
     }
 
-    /// Reads a request. Returns `None` if its response shows nothing, or if there will be none.
+    /// Handles a request. Returns `None` if there will be no response, or if the response is irrelevant.
     fn about(&mut self, origin: &Origin, key: ApiKey, body: Bytes, version: i16) -> Option<About> {
         match key {
             ApiKey::ApiVersions => {
-                // Sarama encodes its records again for a retry. So does kafkajs, which does not give its name.
+                // Sarama re-encodes its records for a retry. So does kafkajs, which sends no software name.
                 let name = read::<ApiVersionsRequest>(body, version)?.client_software_name;
                 let connection = self.connections.get_mut(&origin.connection)?;
                 connection.keeps_batches |= !name.is_empty() && !name.contains("sarama");
@@ -312,7 +314,7 @@ impl Wire {
         }
     }
 
-    /// Reads a response. One that cannot be read shows nothing.
+    /// Handles a response, and ignores a malformed one.
     fn response(&mut self, connection: u64, frame: Bytes) -> Option<()> {
         let correlation = i32::from_be_bytes(*frame.first_chunk()?);
         let asked = self.connections.get_mut(&connection)?.waiting.remove(&correlation)?;
@@ -350,7 +352,7 @@ impl Wire {
     }
 }
 
-/// Reads a request. One that cannot be read tells nothing, and the broker refuses it.
+/// Decodes a request. A malformed one is ignored, since the broker rejects it.
 fn read<M: Codec>(body: Bytes, version: i16) -> Option<M> {
     decode_request(body, version).ok()
 }

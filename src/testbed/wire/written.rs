@@ -1,4 +1,4 @@
-//! The knowledge that all real programs of a trial share: the identities of their records, and the settings that show in their
+//! State shared by all real programs of a trial: the ids of their records, and the settings inferred from their
 //! requests.
 
 use retrial_env::Lock;
@@ -13,7 +13,7 @@ use rustc_hash::FxHashMap as HashMap;
 
 use crate::identity::{Identities, Stored, Transmission};
 
-/// The records that all programs of a trial wrote.
+/// What the requests of all real programs in a trial have revealed: their records, groups, topics and settings.
 #[derive(Debug, Default)]
 pub struct Written(Lock<Known>);
 
@@ -29,13 +29,13 @@ struct Known {
     producers: SortedMap<Arc<str>, ProducerSetup>,
     /// The consumers that read only committed records.
     read_committed: SortedSet<Arc<str>>,
-    /// The longest session that a member asked for.
+    /// The longest session timeout that a member requested.
     longest_session: Duration,
     /// The `group.instance.id` of each machine that has one.
     instance_ids: SortedMap<Arc<str>, Arc<str>>,
     /// The groups that the programs of each of the scenario's groups have used.
     used_groups: SortedMap<Arc<str>, SortedSet<Arc<str>>>,
-    /// The groups that programs have beside the one that the scenario gives them.
+    /// The groups that programs use in addition to the one that the scenario declares.
     further_groups: SortedMap<Arc<str>, FurtherGroup>,
     /// The topics that programs have created.
     topics: SortedMap<Arc<str>, CreatedTopic>,
@@ -90,7 +90,7 @@ impl Written {
         RecordId { producer: Arc::clone(machine), number, attempt: 1 }
     }
 
-    /// Notes how a program sends. It counts as one that writes tombstones if it has never sent a value.
+    /// Records a producer's settings. It counts as writing tombstones if it has never sent a value.
     pub(crate) fn note_producer(&self, machine: &Arc<str>, mut setup: ProducerSetup) {
         let mut known = self.0.lock();
         let before = known.producers.get(machine);
@@ -108,7 +108,7 @@ impl Written {
         known.instance_ids.extend(instance.map(|id| (Arc::clone(node), id.into())));
     }
 
-    /// Returns how long a coordinator may not notice the death of a real program: the longest session that one asked for.
+    /// Returns the longest session timeout that a real program requested, which is how long its death may go unnoticed.
     pub fn longest_session(&self) -> Duration {
         self.0.lock().longest_session
     }
@@ -119,7 +119,8 @@ impl Written {
         groups.insert(Arc::clone(used));
     }
 
-    /// Returns a group that the programs of the scenario's group have used, if they have used only other groups so far.
+    /// Returns the group that the programs have used instead of the scenario's `group`, if they have never used that
+    /// one.
     pub fn used_instead_of(&self, group: &str) -> Option<Arc<str>> {
         let known = self.0.lock();
         let used = known.used_groups.get(group).filter(|used| !used.contains(group))?;
@@ -139,7 +140,7 @@ impl Written {
         self.0.lock().unknown_topics.contains_key(machine)
     }
 
-    /// Returns the topics that did not exist when the machine asked for them.
+    /// Returns the topics that did not exist when the machine requested their metadata.
     pub fn unknown_topics(&self, machine: &str) -> Vec<String> {
         self.0.lock().unknown_topics.get(machine).into_iter().flatten().cloned().collect()
     }
@@ -165,7 +166,7 @@ impl Written {
         group.topics.extend(topics.cloned());
     }
 
-    /// Returns the topics of each group that programs have beside the one that the scenario gives them.
+    /// Returns the groups that programs use in addition to the declared one, each with its topics.
     pub fn further_groups(&self) -> Vec<(String, Vec<String>)> {
         let known = self.0.lock();
         let groups = known.further_groups.iter().map(|(name, group)| {
@@ -200,7 +201,7 @@ impl Written {
         }
     }
 
-    /// Adds the settings that showed in requests to those that a plan gives.
+    /// Adds the settings inferred from requests to those of the plan.
     pub fn describe(&self, setup: &mut Setup) {
         let known = self.0.lock();
         for (machine, producer) in &known.producers {
@@ -220,7 +221,7 @@ impl Written {
         for (name, further) in &known.further_groups {
             let group = setup.groups.entry(Arc::clone(name)).or_insert_with(|| further.setup());
             group.members.extend(further.members.iter().cloned());
-            // No effect is looked for in these members.
+            // These members have no declared effects.
             group.shows_work = false;
         }
         for group in setup.groups.values_mut() {

@@ -1,7 +1,7 @@
-//! Tells what coordinators have decided, from the records that they write into their internal topics.
+//! Infers the events of coordinators from the records that they write to their internal topics.
 //!
-//! A log has the result, and not all of the way there: why a member was removed is not known, and in a classic group
-//! neither when members came and went.
+//! A log holds only results. It does not show why a member was removed, nor, for a classic group, when members joined
+//! and left.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -26,14 +26,14 @@ const CONSUMER: &str = "consumer";
 /// Committed offsets, by group and client.
 type Commits = Vec<(GroupId, Arc<str>, Vec<OffsetReach>)>;
 
-/// The state in one partition of an internal topic.
+/// The coordinator state in one partition of an internal topic.
 #[derive(Clone, Default)]
 pub struct Coordinator {
     /// Commits of open transactions, by producer id.
     pending: SortedMap<i64, Vec<(Arc<str>, GroupChange)>>,
-    /// The generation and the members of each consumer group, as a new coordinator reads them.
+    /// The generation and members of each consumer group, as a new coordinator would load them.
     stored: SortedMap<Arc<str>, GroupChange>,
-    /// The last generation of each classic group.
+    /// The latest generation of each classic group.
     generations: SortedMap<GroupId, GroupValue>,
     of_new_protocol: LoggedGroups,
     /// The machines of the members of share groups.
@@ -43,18 +43,18 @@ pub struct Coordinator {
 }
 
 impl Coordinator {
-    /// Returns the events of a coordinator that reads this state.
+    /// Returns the events of a coordinator that loads this state.
     pub fn loaded(&self) -> Vec<Event> {
         self.stored.iter().map(|(group, loaded)| loaded.clone().of(group.clone())).collect()
     }
 
-    /// Returns the transactional id that has had this producer id.
+    /// Returns the transactional id that used this producer id.
     pub fn transactional_id(&self, producer_id: i64) -> Option<Arc<str>> {
         self.transactional_ids.get(&producer_id).cloned()
     }
 
-    /// Returns the event of a new generation. A group that is written again in its generation shows the static members that
-    /// have come back: they have new ids.
+    /// Applies the metadata record of a classic group, and returns the event of a new generation. If the generation is
+    /// unchanged, the record shows static members that have rejoined with new member ids.
     fn decided(
         &mut self,
         group: GroupId,
@@ -62,7 +62,7 @@ impl Coordinator {
         names: &Names,
         requests: &Requests,
     ) -> Vec<Event> {
-        // Kafka keeps the first host of a static member, even if another machine has taken its place.
+        // Kafka keeps the first host of a static member, even if another machine has replaced it.
         let known = self.generations.get(&group).map_or(&[][..], |before| &before.members);
         for member in &mut value.members {
             let Some(id) = &member.instance_id else { continue };
@@ -87,7 +87,7 @@ impl Coordinator {
         joins.map(|join| join.of(group.0.clone())).collect()
     }
 
-    /// Returns the events of the records that a batch has of groups of the new protocol.
+    /// Applies a batch's records of KIP-848 groups, and returns their events.
     fn changed(
         &mut self,
         records: SortedMap<GroupId, Vec<ConsumerRecord>>,
@@ -100,7 +100,7 @@ impl Coordinator {
             if changes.is_empty() {
                 continue;
             }
-            // The members of a classic group are written again when it takes the new protocol.
+            // The members of a classic group are rewritten when it converts to the new protocol.
             let classic = self.generations.remove(&group).map(|it| it.members).unwrap_or_default();
             changes.retain(|change| {
                 !matches!(change, GroupChange::MemberJoined { member, .. } if classic.iter().any(|it| it.member.0 == *member))
@@ -110,7 +110,7 @@ impl Coordinator {
         events
     }
 
-    /// Returns the event of a record that has the member of a share group, or that removes it (`client` is `None`).
+    /// Applies a record that adds a share group member, or removes it if `client` is `None`, and returns its event.
     fn shares(&mut self, group: GroupId, id: MemberId, client: Option<Arc<str>>) -> Option<Event> {
         let member = id.0.clone();
         let key = (group.clone(), id);
@@ -127,7 +127,7 @@ impl Coordinator {
         Some(change.of(group.0))
     }
 
-    /// Returns the events of a batch of `__consumer_offsets` that this node's coordinator has written.
+    /// Applies a batch that this node's coordinator wrote to `__consumer_offsets`, and returns its events.
     pub fn of_groups(
         &mut self,
         batch: &Batch,
@@ -155,7 +155,7 @@ impl Coordinator {
             match GroupRecord::decode(key, record.value) {
                 // A new group is written in generation 0, before its first rebalance.
                 Ok(GroupRecord::Group { group, value: Some(value) }) if value.generation.0 > 0 => {
-                    // The commits before it are those of the members before it.
+                    // Earlier commits in the batch belong to the previous generation.
                     events.extend(self.committed(batch, std::mem::take(&mut commits)));
                     events.extend(self.decided(group, value, names, requests));
                 }
@@ -204,7 +204,8 @@ impl Coordinator {
         events
     }
 
-    /// Returns the events of commits that are in this batch.
+    /// Applies the offset commits of a batch, and returns their events. Transactional commits stay pending until their
+    /// marker.
     fn committed(&mut self, batch: &Batch, commits: Commits) -> Vec<Event> {
         let producer = batch.header.producer_id.0;
         let mut events = Vec::new();
@@ -226,7 +227,7 @@ impl Coordinator {
         events
     }
 
-    /// Returns the outcomes that a batch of `__transaction_state` decides.
+    /// Applies a batch of `__transaction_state`, and returns the transaction outcomes that it decides.
     pub fn of_transactions(&mut self, batch: &Batch, requests: &mut Requests) -> Vec<Event> {
         let records = batch.records().into_iter().flatten().flatten();
         let decisions = records.filter_map(|record| decided(record.key?, record.value?));
@@ -255,7 +256,7 @@ fn generation(value: &GroupValue, names: &Names) -> GroupChange {
     GroupChange::Generation { generation: value.generation.0, members, owners }
 }
 
-/// Returns the machine with an address as Kafka writes it: `/10.0.0.7`.
+/// Returns the machine for a client host as Kafka formats it: `/10.0.0.7`.
 fn machine(host: &str, names: &Names) -> Arc<str> {
     let address = host.trim_start_matches('/');
     let found = address.parse::<IpAddr>().ok().and_then(|address| names.host_at(address));

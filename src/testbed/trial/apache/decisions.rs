@@ -1,7 +1,7 @@
-//! Holds the decisions of coordinators back until their records are committed.
+//! Withholds the events of coordinators until their records are committed.
 //!
-//! A batch is read when its leader appends it, because the requests that led to it are known only then. It counts when the
-//! whole ISR has it. If the next leader lacks it, it never counts.
+//! A batch is decoded when the leader appends it, because only then are the requests that caused it known. Its events
+//! are released once the whole ISR has the batch, and are dropped if the next leader lacks it.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use super::coordinators::Coordinator;
 /// The partitions of `__consumer_offsets` and `__transaction_state`, whichever node leads them.
 pub type Decisions = Arc<Lock<SortedMap<TopicPartition, PartitionDecisions>>>;
 
-/// The decisions in one partition.
+/// The committed and uncommitted coordinator state of one partition.
 #[derive(Default)]
 pub struct PartitionDecisions {
     /// The epoch of its newest leader.
@@ -27,17 +27,18 @@ struct OpenBatch {
     epoch: i32,
     end: Offset,
     events: Vec<Event>,
-    /// The state with this batch.
+    /// The state after this batch.
     after: Coordinator,
 }
 
 impl PartitionDecisions {
-    /// Returns the state that the leader's log has.
+    /// Returns the state at the end of the leader's log, including uncommitted batches.
     pub fn latest(&self) -> &Coordinator {
         self.open.last().map_or(&self.committed, |batch| &batch.after)
     }
 
-    /// Notes that a leader goes on from this offset. False if another leader has a later epoch.
+    /// Drops the uncommitted batches after `from`, where a leader continues. Returns false, and does nothing, if its
+    /// epoch is stale.
     pub fn goes_on(&mut self, epoch: i32, from: Offset) -> bool {
         if epoch < self.epoch {
             return false;
@@ -47,14 +48,15 @@ impl PartitionDecisions {
         true
     }
 
-    /// Adds a batch that ends here. `read` applies it to the state, and returns its events.
+    /// Adds a batch that ends at `end`. `read` applies it to the state and returns its events.
     pub fn append(&mut self, end: Offset, read: impl FnOnce(&mut Coordinator) -> Vec<Event>) {
         let mut after = self.latest().clone();
         let events = read(&mut after);
         self.open.push(OpenBatch { epoch: self.epoch, end, events, after });
     }
 
-    /// Returns the events and the end of the batches that are committed now. `is_committed` gets the epoch and the end of a batch.
+    /// Releases the batches that are now committed, and returns their events and end offset. `is_committed` is called
+    /// with a batch's epoch and end offset.
     pub fn commit(
         &mut self,
         is_committed: impl Fn(i32, Offset) -> bool,

@@ -1,7 +1,7 @@
-//! Keeps a node's logs on its simulated disk, as the JVM writes them into real files.
+//! Mirrors the real log files that a node's JVM writes onto its simulated disk.
 //!
-//! The simulated disk knows what is synced, so it decides what a power loss takes. Only logs are there. Kafka syncs its
-//! small files, such as checkpoints, as soon as it has written them, and makes indexes again.
+//! The simulated disk tracks what has been synced, so it determines what a power loss destroys. Only log segments are
+//! mirrored: Kafka syncs small files such as checkpoints as soon as it writes them, and rebuilds indexes.
 #![allow(clippy::disallowed_methods, reason = "a JVM has real files")]
 
 use std::{
@@ -20,58 +20,58 @@ use super::{
     settings::{LOG_DIRECTORY, META_PROPERTIES},
 };
 
-/// Says on the simulated disk that the directory is formatted. A disk without it was wiped.
+/// A marker file on the simulated disk for a formatted directory. A disk without it was wiped.
 const FORMATTED: &str = META_PROPERTIES;
 const LOG: &str = ".log";
-/// Follows the name of a segment while compaction writes it.
+/// The suffix of a segment while compaction is writing it.
 const CLEANED: &str = ".cleaned";
-/// In the folder of a partition. A leader writes it when it begins.
+/// A file in each partition directory. A new leader writes its epoch there.
 const EPOCHS: &str = "leader-epoch-checkpoint";
-/// Files that Kafka makes again from a log.
+/// The files that Kafka rebuilds from a segment.
 const INDEXES: [&str; 3] = [".index", ".timeindex", ".txnindex"];
 
-/// A change of a log since the last look.
+/// A change in a log since the last scan.
 #[derive(Debug)]
 pub enum News {
-    /// Batches at its end.
+    /// These batches were appended.
     Grown(TopicPartition, Bytes),
-    /// It was cut by so many bytes.
+    /// It was truncated by this many bytes.
     Cut(TopicPartition, u64),
-    /// Its first segments are gone, and it begins here now.
+    /// Its first segments were deleted, and it now starts at this offset.
     Begins(TopicPartition, Offset),
     /// A segment was replaced by one with fewer records.
     Rewritten(TopicPartition),
-    /// Its folder is gone. Another one of its name is another log.
+    /// Its directory was deleted. A later directory with the same name is a different log.
     Gone(TopicPartition),
 }
 
 /// A segment of a log.
 struct Segment {
-    /// Tells the real file from one that has taken its place.
+    /// Detects that the real file has been replaced.
     inode: u64,
     simulated: Arc<dyn File>,
-    /// The bytes that are in both.
+    /// The number of bytes mirrored so far.
     length: u64,
 }
 
-/// The inode of each log's folder.
+/// The inode of each log's directory.
 type Folders = SortedMap<TopicPartition, u64>;
 
-/// The last content that compaction has synced for each segment of a node, under another name. It outlasts a start.
+/// For each segment of a node, the latest content that compaction synced under the `.cleaned` name. Survives restarts.
 pub type Cleaned = Arc<Lock<SortedMap<String, Vec<u8>>>>;
 
 pub struct Logs {
     /// The real log directory.
     directory: PathBuf,
     disk: Arc<dyn Disk>,
-    /// By their paths in the log directory.
+    /// By path, relative to the log directory.
     segments: SortedMap<String, Segment>,
     folders: Folders,
     cleaned: Cleaned,
 }
 
 impl Logs {
-    /// Prepares the log directory of a node for a start. After a power loss it has only what the simulated disk kept.
+    /// Prepares a node's log directory for a start. After a power loss it contains only what the simulated disk kept.
     pub async fn open(
         folder: &Path,
         formatted: &Path,
@@ -109,8 +109,8 @@ impl Logs {
         self.disk.sync_dir("").await
     }
 
-    /// Removes the segments from the simulated disk that Kafka has deleted. A power loss brings them back there, and a crash may
-    /// come before the next look.
+    /// Removes the segments that Kafka has deleted from the simulated disk. A power loss can resurrect them there, and
+    /// a crash may precede the next scan.
     fn remove_deleted(&self) -> io::Result<()> {
         for log in self.disk.list("")?.into_iter().filter(|name| name != FORMATTED) {
             for name in self.disk.list(&log)? {
@@ -123,7 +123,7 @@ impl Logs {
         Ok(())
     }
 
-    /// Lets the simulated disk have the segments that compaction had synced before they took the place of others.
+    /// Copies to the simulated disk the segments that compaction synced before it renamed them into place.
     fn keep_cleaned(&self) -> io::Result<()> {
         for (path, content) in self.cleaned.lock().iter() {
             if fs::read(self.directory.join(path)).is_ok_and(|real| real == *content) {
@@ -134,7 +134,7 @@ impl Logs {
         Ok(())
     }
 
-    /// Takes from the real files what the simulated disk has lost.
+    /// Overwrites the real files with what survived on the simulated disk.
     fn restore(&self) -> io::Result<()> {
         for (_, path) in segments_in(&self.directory, &folders_in(&self.directory)?)? {
             let real = self.directory.join(&path);
@@ -149,14 +149,14 @@ impl Logs {
             }
             let stem = path.strip_suffix(LOG).unwrap_or(&path);
             for index in INDEXES {
-                // Not every segment has each of them.
+                // Not every segment has every index.
                 let _ = fs::remove_file(self.directory.join(format!("{stem}{index}")));
             }
         }
         Ok(())
     }
 
-    /// Looks at all logs, and returns what has changed since the last time.
+    /// Scans all logs, mirrors their changes, and returns what has changed since the last scan.
     pub fn news(&mut self) -> io::Result<Vec<News>> {
         let mut news = Vec::new();
         let folders = folders_in(&self.directory)?;
@@ -196,7 +196,7 @@ impl Logs {
         Ok(news)
     }
 
-    /// Removes the logs from the simulated disk whose folders are gone or replaced.
+    /// Removes from the simulated disk the logs whose directories were deleted or replaced.
     fn forget_logs(&mut self, folders: Folders, news: &mut Vec<News>) -> io::Result<()> {
         let before = std::mem::replace(&mut self.folders, folders);
         for (partition, inode) in before {
@@ -213,7 +213,7 @@ impl Logs {
         Ok(())
     }
 
-    /// Removes the segments that are gone from the simulated disk. If they were a log's first ones, it begins later now.
+    /// Removes deleted segments from the simulated disk. If they were a log's first, its start offset has advanced.
     fn forget_gone(
         &mut self,
         found: &[(TopicPartition, String)],
@@ -233,12 +233,12 @@ impl Logs {
         Ok(())
     }
 
-    /// Returns the partitions that the node has, even if their logs are gone.
+    /// Returns the partitions that have a directory, even if it has no segments.
     pub fn partitions(&self) -> io::Result<Vec<TopicPartition>> {
         Ok(folders_in(&self.directory)?.keys().cloned().collect())
     }
 
-    /// Returns where an epoch of the partition's leaders begins, once this node knows it.
+    /// Returns the start offset of a leader epoch, once this node has checkpointed it.
     pub fn start_of_epoch(&self, partition: &TopicPartition, epoch: i32) -> Option<Offset> {
         let file = self.directory.join(partition.to_string()).join(EPOCHS);
         // A version, the number of lines, and then a line for each epoch: `3 1500`.
@@ -249,10 +249,10 @@ impl Logs {
         })
     }
 
-    /// Returns the error with which the simulated disk refuses a write to this file.
+    /// Returns the error with which the simulated disk fails a write to this file, if any.
     pub fn refuses(&self, path: &Path, length: usize) -> Option<io::Error> {
         path.strip_prefix(&self.directory).ok()?;
-        // Any write tells whether the disk fails; this one changes nothing.
+        // Probe for injected I/O errors with a write that changes nothing.
         let tried = self.disk.open(FORMATTED, OpenMode::ReadWrite);
         if let Err(error) = tried.and_then(|file| file.write_at(0, FORMATTED.as_bytes())) {
             return Some(error);
@@ -261,7 +261,7 @@ impl Logs {
         (free < length as u64).then(|| io::ErrorKind::StorageFull.into())
     }
 
-    /// Returns the partition of a segment, and the offset at which the next one begins if there is one.
+    /// Returns a segment's partition, and the base offset of the next segment if there is one.
     pub fn segment(&self, path: &Path) -> Option<(TopicPartition, Option<Offset>)> {
         let path = path.strip_prefix(&self.directory).ok()?.to_str()?;
         let (log, _) = path.split_once('/')?;
@@ -270,8 +270,8 @@ impl Logs {
         Some((TopicPartition::try_from(log.to_owned()).ok()?, next.map(|next| base_of(next))))
     }
 
-    /// Returns the sync of the simulated file that stands for this one; `None` if it is no log. It makes the file's name
-    /// durable, too, as ext4 and XFS do.
+    /// Returns a sync of this file's mirror; `None` if it is not a log segment. The sync also makes the directory entry
+    /// durable, as on ext4 and XFS.
     pub fn sync(&self, path: &Path) -> Option<BoxFuture<'static, io::Result<()>>> {
         let path = path.strip_prefix(&self.directory).ok()?.to_str()?;
         if let Some(segment) = path.strip_suffix(CLEANED).filter(|path| path.ends_with(LOG)) {
@@ -290,23 +290,23 @@ impl Logs {
     }
 }
 
-/// Returns the first offset of the segment with this path.
+/// Returns the base offset of the segment with this path.
 fn base_of(path: &str) -> Offset {
     let name = path.rsplit_once('/').map_or("", |(_, name)| name);
     Offset(name.strip_suffix(LOG).and_then(|name| name.parse().ok()).unwrap_or_default())
 }
 
-/// Writes bytes over those in a node's file, as no program would.
+/// Overwrites bytes in a node's file, to inject corruption.
 pub fn overwrite(file: &Path, position: u64, bytes: &[u8]) -> io::Result<()> {
     fs::OpenOptions::new().write(true).open(file)?.write_all_at(bytes, position)
 }
 
-/// Returns the partitions that have a folder in a log directory.
+/// Returns the partitions that have a subdirectory in a log directory.
 fn folders_in(directory: &Path) -> io::Result<Folders> {
     let mut folders = SortedMap::new();
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
-        // Other names are files, or logs on their way to be deleted.
+        // Other entries are plain files, or logs that are scheduled for deletion.
         if let Ok(partition) =
             TopicPartition::try_from(entry.file_name().to_string_lossy().into_owned())
         {

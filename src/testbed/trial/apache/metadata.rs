@@ -1,6 +1,6 @@
-//! Follows the metadata logs of all voters, and tells what the controller has decided.
+//! Follows the metadata logs of all voters, and reports the controller's committed changes.
 //!
-//! A record is committed once a majority of the voters has it, or a later one, in the newest epoch.
+//! A record is committed once a majority of the voters has it, or a later record, in the latest epoch.
 
 use std::sync::Arc;
 
@@ -51,18 +51,18 @@ impl Metadata {
         Metadata(Arc::new(Lock::new(QuorumLogs { open, ..QuorumLogs::default() })))
     }
 
-    /// Takes the batches that a voter has appended. Returns the event of its election, and those of the records that are
-    /// committed by that.
+    /// Adds the batches that a voter has appended. Returns the event of its election, if any, and those of the records
+    /// that are now committed.
     pub fn appended(&self, voter: &NodeName, batches: &Bytes) -> Vec<Event> {
         let mut state = self.0.lock();
         let QuorumLogs { open, epoch, loaded, .. } = &mut *state;
-        // A broker that is no voter has the log, too.
+        // Brokers that are not voters replicate the log too.
         let Some(log) = open.get_mut(voter) else { return Vec::new() };
         let mut rest = batches.clone();
         let mut events = Vec::new();
         for Batch { header, .. } in Batches::new(batches.clone()).flatten() {
             let bytes = rest.split_to(header.size());
-            // No other voter has a record of an epoch before its leader has.
+            // The leader of an epoch is the first voter to have a record of it.
             if header.leader_epoch.0 > *epoch {
                 *epoch = header.leader_epoch.0;
                 let topic_id = METADATA_TOPIC_ID.to_string().into();
@@ -102,19 +102,19 @@ impl Metadata {
         events
     }
 
-    /// Forgets what a voter has cut off its log, or has lost.
+    /// Drops a voter's uncommitted batches after `end`, following a truncation or data loss.
     pub fn cut(&self, voter: &NodeName, end: Offset) {
         if let Some(log) = self.0.lock().open.get_mut(voter) {
             log.retain(|batch| batch.end <= end);
         }
     }
 
-    /// Returns the end of the committed records that are known.
+    /// Returns the end offset of the records that are known to be committed.
     pub fn end(&self) -> Offset {
         self.0.lock().loaded.end
     }
 
-    /// Returns the partitions that the broker leads, with the epochs in which it does.
+    /// Returns the partitions that the broker leads, each with its leader epoch.
     pub fn led_by(&self, broker: BrokerId) -> Vec<(TopicPartition, i32)> {
         let state = self.0.lock();
         let mut led = Vec::new();
@@ -129,7 +129,7 @@ impl Metadata {
         led
     }
 
-    /// Returns the leader that the partition has had in this epoch.
+    /// Returns the partition's leader in this epoch.
     pub fn leader_in(&self, partition: &TopicPartition, epoch: i32) -> Option<NodeName> {
         self.0.lock().leaders.get(&(partition.clone(), epoch)).cloned()
     }
@@ -140,12 +140,12 @@ impl Metadata {
         state.loaded.image.partition(partition).is_some_and(|found| found.leader == broker)
     }
 
-    /// Lends the metadata as it is now.
+    /// Calls `look` with the current metadata image.
     pub fn with_image<T>(&self, look: impl FnOnce(&Image) -> T) -> T {
         look(&self.0.lock().loaded.image)
     }
 
-    /// Returns the partition of a message that has the topic's name or, in newer versions, its id.
+    /// Returns the partition that a message gives by topic name or, in newer versions, by topic id.
     pub fn partition(&self, name: &str, id: Uuid, number: i32) -> TopicPartition {
         if id == METADATA_TOPIC_ID {
             return TopicPartition::new(METADATA_TOPIC, number);
@@ -177,13 +177,13 @@ impl Metadata {
         state.loaded.image.partition(partition).is_some_and(|found| found.replicas.len() == 1)
     }
 
-    /// Returns the topic's id; an empty text for an unknown topic.
+    /// Returns the topic's id; empty for an unknown topic.
     pub fn topic_id(&self, topic: &str) -> Arc<str> {
         let state = self.0.lock();
         state.loaded.image.topic(topic).map_or_else(String::new, |it| it.id.to_string()).into()
     }
 
-    /// True if all of these brokers are there and serve clients.
+    /// True if all of these brokers are registered and unfenced.
     pub fn has(&self, brokers: impl IntoIterator<Item = BrokerId>) -> bool {
         let state = self.0.lock();
         let image = &state.loaded.image;

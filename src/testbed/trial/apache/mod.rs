@@ -1,7 +1,7 @@
 //! Runs Apache Kafka's own brokers and controllers on the machines of a trial.
 //!
-//! Each is an unchanged JVM, whose system calls `process/kernel` answers in the time of the trial. What happens inside is
-//! read from its files, each time it sends something: so the history knows of an append before a client can.
+//! Each is an unmodified JVM on the simulated kernel. Its internal events are inferred from its traffic and its files.
+//! The files are scanned before each send, so the history records an append before any client can learn of it.
 
 mod coordinators;
 mod decisions;

@@ -29,16 +29,16 @@ use crate::{
 
 const PROPERTIES: &str = "server.properties";
 
-/// The nodes of a trial that are those of Apache Kafka.
+/// A trial's cluster of Apache Kafka nodes.
 pub struct Apache {
     plan: Arc<Plan>,
     release: Release,
     metadata: Metadata,
-    /// `None` until Kafka has answered whether it takes the plan's topics.
+    /// The result of creating the plan's topics; `None` until Kafka has responded.
     topics: Lock<Option<Result<(), String>>>,
 }
 
-/// The pause between two looks whether all brokers are there.
+/// The interval between checks that all brokers are up.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 struct Node {
@@ -55,10 +55,11 @@ struct Node {
     cleaned: Cleaned,
 }
 
-/// Puts every broker and controller of the plan on its machine, not started yet. `defaults` has the plan's settings.
+/// Installs every broker and controller of the plan on its machine, without starting it. `defaults` holds the plan's
+/// settings.
 ///
 /// # Errors
-/// Says what the release lacks, or what of the plan it cannot run.
+/// Fails if the release cannot be prepared, or if the plan uses something that cannot run on Apache Kafka.
 pub fn add_apache_kafka(
     plan: &Arc<Plan>,
     release: &str,
@@ -127,7 +128,7 @@ impl Node {
         Ok((folder, logs))
     }
 
-    /// Runs the JVM until it ends. `Err` says why, if nobody has asked it to.
+    /// Runs the JVM until it exits. Returns an error if it failed without being asked to shut down.
     async fn run_in(
         &self,
         env: &Env,
@@ -183,12 +184,12 @@ impl Node {
 }
 
 impl Apache {
-    /// Returns whether the plan's topics are there, or why not; `None` if it is not known yet.
+    /// Returns the result of creating the plan's topics; `None` if it is not known yet.
     pub fn topics(&self) -> Option<Result<(), String>> {
         self.topics.lock().clone()
     }
 
-    /// Sets the cluster up for the plan as soon as all brokers serve clients. Its topics come last.
+    /// Configures the cluster for the plan once all brokers are unfenced. The topics are created last.
     pub async fn create_topics(&self, env: &Env) {
         if self.topics().is_some() {
             return;

@@ -1,5 +1,5 @@
-//! Gives a new cluster of Apache Kafka what the first controller of this project's brokers writes by itself: the features, the
-//! settings of share groups, and the topics of the plan.
+//! Sets up a new Apache Kafka cluster through the admin API: feature levels, share group settings and the plan's
+//! topics. Retrial's own controller writes these itself when it first starts.
 
 use kafka_protocol::messages::{
     IncrementalAlterConfigsRequest, UpdateFeaturesRequest,
@@ -14,7 +14,7 @@ use retrial_types::BrokerId;
 
 use super::settings;
 
-/// Any broker passes these requests on to the controller.
+/// Any broker forwards these requests to the controller.
 const ASKED: BrokerId = BrokerId(1);
 /// `ConfigResource.Type.GROUP`.
 const GROUP: i8 = 32;
@@ -22,13 +22,13 @@ const GROUP: i8 = 32;
 const UPGRADE: i8 = 1;
 const SAFE_DOWNGRADE: i8 = 2;
 
-/// `major` is the first number of the release.
+/// Applies the plan to a new cluster. `major` is the release's major version.
 ///
 /// # Errors
-/// Says what Kafka has refused.
+/// Fails with the first request that Kafka rejects.
 pub async fn set_up(admin: &Admin, plan: &Plan, major: u32) -> Result<(), String> {
     let version = plan.historical_bugs.transactions.transaction_version;
-    // Earlier releases have no such feature, and only the first protocol.
+    // Earlier releases lack this feature, and support only the first transaction protocol.
     if version != TransactionVersion::default() && major >= 4 {
         set_feature(admin, "transaction.version", version as i16, SAFE_DOWNGRADE).await?;
     }

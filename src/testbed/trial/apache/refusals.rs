@@ -1,4 +1,4 @@
-//! Reads from a node's answers what it has refused: a log has only what was taken.
+//! Infers from a node's responses what it rejected, since its logs show only what it accepted.
 
 use kafka_protocol::messages::WriteTxnMarkersResponse;
 use retrial_events::{GroupChange, LogChange, TransactionChange};
@@ -6,7 +6,7 @@ use retrial_history::NodeName;
 use retrial_protocol::{ResponseError, exception::exception_of};
 use retrial_types::{SortedMap, TopicPartition};
 
-/// The answer of a partition's leader to the marker of a producer.
+/// A partition leader's response to a transaction marker.
 #[derive(PartialEq, Debug)]
 pub struct MarkerAnswer {
     pub producer_id: i64,
@@ -14,19 +14,19 @@ pub struct MarkerAnswer {
     pub error: Option<ResponseError>,
 }
 
-/// The last error of each marker that is not written yet, by its producer id and its partition.
+/// The latest error of each marker that has not been written yet, by producer id and partition.
 #[derive(Default)]
 pub struct RefusedMarkers(SortedMap<(i64, TopicPartition), ResponseError>);
 
 impl RefusedMarkers {
-    /// Returns the change that an answer brings: another error than before, or the end of the errors.
+    /// Applies a response. Returns an event if the error has changed, or if a previously rejected marker was written.
     pub fn take(&mut self, answer: MarkerAnswer) -> Option<TransactionChange> {
         use ResponseError::{InvalidProducerEpoch, TransactionCoordinatorFenced};
         let MarkerAnswer { producer_id, partition, error } = answer;
         let marker = (producer_id, partition.clone());
         match error {
             None => self.0.remove(&marker).map(|_| TransactionChange::MarkerWritten { partition }),
-            // Another marker has overtaken it.
+            // Another marker has superseded it.
             Some(InvalidProducerEpoch | TransactionCoordinatorFenced) => None,
             Some(error) if self.0.insert(marker, error) == Some(error) => None,
             Some(error) => Some(TransactionChange::MarkerRefused {
@@ -37,7 +37,7 @@ impl RefusedMarkers {
     }
 }
 
-/// Returns the event of an error in the answer to Produce, if it is about the batch and not about the leader or its replicas.
+/// Returns the event for a Produce error that concerns the batch, rather than the leader or its replicas.
 pub fn of_batch(code: i16) -> Option<LogChange> {
     use ResponseError::*;
     let error = ResponseError::try_from_code(code)?;
@@ -57,7 +57,7 @@ pub fn of_batch(code: i16) -> Option<LogChange> {
     is_of_batch.then(|| LogChange::AppendRejected { error: exception_of(error).into() })
 }
 
-/// Returns the event of the errors in the answer to a commit, unless the node is not the group's coordinator.
+/// Returns the event for the errors in a commit response, unless the node is not the group's coordinator.
 pub fn of_commit(codes: impl Iterator<Item = i16>, client: NodeName) -> Option<GroupChange> {
     use ResponseError::{CoordinatorLoadInProgress, NotCoordinator};
     let mut errors = codes.filter_map(ResponseError::try_from_code);

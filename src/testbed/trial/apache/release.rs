@@ -1,5 +1,5 @@
-//! Finds a release of Apache Kafka and prepares it, once: its jars, a formatted log directory, and an archive of its
-//! classes, with which a JVM starts in less than half the time.
+//! Prepares a release of Apache Kafka once and caches it: its jars, a formatted log directory, and a class data sharing
+//! (CDS) archive, which more than halves a JVM's start-up time.
 #![allow(
     clippy::disallowed_methods,
     reason = "a release lies in real files, and is prepared in real time"
@@ -15,15 +15,15 @@ use std::{
 use super::settings::{CLUSTER_ID, LOG_DIRECTORY, META_PROPERTIES, of_rehearsal, to_text};
 use crate::programs::java::{JARS, bring, cached_folder, compile, run};
 
-/// The last release whose metadata this project reads. Newer ones can still write it.
+/// The latest metadata version that Retrial can read. Newer releases can still write it.
 const NEWEST_METADATA: [u32; 2] = [4, 0];
-/// The archive of classes. It is the last thing that a release gets.
+/// The CDS archive. It is created last, so its presence means that the release is prepared.
 const CLASSES: &str = "rehearsed.jsa";
 const PROPERTIES: &str = "server.properties";
 
-/// The options that make a JVM cheap. None of them changes what Kafka does.
+/// Options that reduce a JVM's CPU and memory use. None of them changes Kafka's behaviour.
 const CHEAP: &[&str] = &[
-    // Small heaps, and one thread for the collector: there may be many JVMs.
+    // Small heaps and a serial collector, since many JVMs may run at once.
     "-Xms96m",
     "-Xmn64m",
     "-Xmx256m",
@@ -31,7 +31,8 @@ const CHEAP: &[&str] = &[
     "-XX:MetaspaceSize=128m",
     "-XX:+UseSerialGC",
     "-XX:-UsePerfData",
-    // One thread with the quick compiler. Threads take turns, so it would come too late if no thread waited for it.
+    // One C1 compiler thread. Only one thread runs at a time, so compiled code would come too late unless callers wait
+    // for it.
     "-XX:TieredStopAtLevel=1",
     "-XX:CICompilerCount=1",
     "-XX:-UseDynamicNumberOfCompilerThreads",
@@ -53,10 +54,11 @@ pub struct Release {
 }
 
 impl Release {
-    /// Prepares a release, named by its version or by the folder of an unpacked one. `say` is told what takes long.
+    /// Prepares a release, given by version or as the directory of an unpacked distribution. `say` receives a progress
+    /// message before each slow step.
     ///
     /// # Errors
-    /// Says what is missing.
+    /// Fails if the release cannot be downloaded, formatted or started.
     pub fn prepare(name: &str, say: &dyn Fn(&str)) -> Result<Release, String> {
         let given = Path::new(name);
         let is_folder = given.is_dir();
@@ -72,7 +74,7 @@ impl Release {
             let artifacts = [
                 ["org.apache.kafka", "kafka_2.13", name],
                 ["org.apache.kafka", "kafka-tools", name],
-                // It writes the errors of a broker to its standard error.
+                // Logs the broker's errors to stderr.
                 ["org.slf4j", "slf4j-simple", "1.7.36"],
             ];
             bring(&artifacts, &folder).map_err(|error| about("Maven did not bring it", error))?;
@@ -87,17 +89,18 @@ impl Release {
         Ok(release)
     }
 
-    /// Returns the arguments of `java` that run a broker with the settings in this file. With a log for debugging it
-    /// tells all that it does.
+    /// Returns the `java` arguments that run a broker with this properties file. If debug logging is enabled, the
+    /// broker logs at INFO level.
     pub fn arguments(&self, properties: &str) -> Vec<String> {
         let archive = format!("-XX:SharedArchiveFile={}", self.folder.join(CLASSES).display());
         let level = if tracing::enabled!(tracing::Level::DEBUG) { "info" } else { "error" };
         let level = format!("-Dorg.slf4j.simpleLogger.defaultLogLevel={level}");
-        // The codecs unpack their native libraries there, and a node may write only into its own folder.
+        // The codecs unpack native libraries to the temporary directory, and a node may write only to its own
+        // directory.
         self.java(&[&archive, &level, "-Djava.io.tmpdir=."], &["kafka.Kafka", properties])
     }
 
-    /// Returns the formatted log directory, which each node gets a copy of.
+    /// Returns the formatted log directory, of which each node gets a copy.
     pub fn formatted(&self) -> PathBuf {
         self.folder.join(LOG_DIRECTORY)
     }
@@ -108,7 +111,7 @@ impl Release {
         all.map(|argument| (*argument).to_owned()).collect()
     }
 
-    /// Returns the release's major and minor number, from a jar's name: kafka_2.13-3.7.2.jar
+    /// Returns the major and minor version, parsed from a jar name such as `kafka_2.13-3.7.2.jar`.
     pub(super) fn version(&self) -> [u32; 2] {
         let version = self.class_path.split("/kafka_2.13-").nth(1).unwrap_or_default();
         let mut numbers = version.split('.').map_while(|number| number.parse().ok());
@@ -135,13 +138,13 @@ impl Release {
             &metadata,
         ];
         if own > NEWEST_METADATA {
-            // New clusters of these releases have it.
+            // New clusters of these releases enable it by default.
             main.extend(["--feature", "eligible.leader.replicas.version=1"]);
         }
         run(Command::new("java").args(self.java(&[], &main)).current_dir(&self.folder))
     }
 
-    /// Lets two nodes serve clients in one JVM, and makes an archive of the classes that they have loaded.
+    /// Runs two nodes under client load in one JVM, and builds a CDS archive of the classes that they loaded.
     fn archive_classes(&self) -> io::Result<()> {
         let stage = self.folder.join("rehearsal");
         let ports = free_ports()?;
@@ -169,7 +172,7 @@ impl Release {
     }
 }
 
-/// Returns the jars in a fixed order, because the archive of classes is valid for one order only.
+/// Returns the jars in sorted order, because a CDS archive is valid for only one class path.
 fn class_path(jars: &Path) -> io::Result<String> {
     let mut paths = Vec::new();
     for entry in fs::read_dir(jars)? {
@@ -182,7 +185,7 @@ fn class_path(jars: &Path) -> io::Result<String> {
     Ok(paths.join(":"))
 }
 
-/// Returns ports that differ from each other.
+/// Returns four distinct free ports.
 fn free_ports() -> io::Result<[u16; 4]> {
     let mut ports = [0; 4];
     let mut taken = Vec::new();
@@ -194,20 +197,20 @@ fn free_ports() -> io::Result<[u16; 4]> {
     Ok(ports)
 }
 
-/// Gives a node a copy of the formatted log directory, in place of what it had, for its start with this number.
+/// Replaces a node's log directory with a copy of the formatted one. `start` is the machine's start count.
 pub(super) fn copy_formatted(formatted: &Path, to: &Path, node: i32, start: u32) -> io::Result<()> {
     if to.exists() {
         fs::remove_dir_all(to)?;
     }
     copy_folder(formatted, to)?;
-    // The directory's id is a UUID. Any will do that no other has, also not the one on an earlier disk (KIP-858).
+    // The directory id is a UUID that must be unique, even across the node's earlier disks (KIP-858).
     let directory = format!("cmV0cmlhbC1kaXJl{:03}{:02}A", start % 1000, node % 100);
     let properties =
         format!("version=1\ncluster.id={CLUSTER_ID}\nnode.id={node}\ndirectory.id={directory}\n");
     fs::write(to.join(META_PROPERTIES), properties)
 }
 
-/// Copies a folder with everything in it. The copies can be written.
+/// Copies a directory recursively. The copies are writable.
 fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {

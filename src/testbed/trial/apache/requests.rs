@@ -1,5 +1,5 @@
-//! Reads from the requests of a node what Kafka's logs do not say: who commits offsets, who ends transactions, high
-//! watermarks, votes, whom it follows, what it refuses, and what a leader asks of the controller.
+//! Infers from a node's traffic what Kafka's logs do not record: which client committed an offset or ended a
+//! transaction, high watermarks, votes, which leader it follows, rejections, and requested ISR changes.
 
 use std::{sync::Arc, time::Duration};
 
@@ -32,17 +32,17 @@ use super::{
     share_messages::{self, ShareMessage, States, Ticket},
 };
 
-/// The conversations of a node on all of its connections.
+/// Decodes the traffic on all of a node's connections.
 pub struct Requests {
     connections: SortedMap<u64, Conversation>,
-    /// The offsets that are on their way into the log.
+    /// The offset commits that have been received but are not in the log yet.
     commits: Vec<Commit>,
-    /// The last batches of each idempotent producer, by their first sequence numbers.
+    /// The base sequence numbers of each idempotent producer's recent batches.
     numbered: SortedMap<Producer, Vec<i32>>,
     metadata: Metadata,
-    /// The last request that ends the transaction of an id.
+    /// The latest request that may end a transaction, by transactional id.
     ends: SortedMap<String, (Ticket, DecisionReason)>,
-    /// The machine that has last joined a group under a `group.instance.id`.
+    /// The machine that last joined each group with each `group.instance.id`.
     instances: SortedMap<(String, String), NodeName>,
     /// The node's last vote.
     vote: Option<Vote>,
@@ -51,11 +51,11 @@ pub struct Requests {
 struct Conversation {
     /// The machine at the other end.
     peer: NodeName,
-    /// False if the node is the client itself.
+    /// False if the node is the client on this connection.
     serves: bool,
     requests: Frames,
     responses: Frames,
-    /// Requests without an answer, by their correlation id.
+    /// Requests in flight, by correlation id.
     waiting: SortedMap<i32, Asked>,
 }
 
@@ -86,7 +86,7 @@ enum Question {
     WriteShareState(States),
 }
 
-/// The question of a request whose answer will show something, and what the request shows itself.
+/// The context needed to decode a request's response, if that matters, and the facts that the request itself reveals.
 type Read = (Option<Question>, Vec<Shown>);
 
 /// An epoch of the quorum, and a candidate.
@@ -111,7 +111,7 @@ type Producer = (TopicPartition, i64, i16);
 struct Numbered {
     producer: Producer,
     base_sequence: i32,
-    /// True if the node has got it before.
+    /// True if the node has received it before.
     is_again: bool,
 }
 
@@ -127,7 +127,7 @@ impl Conversation {
     }
 }
 
-/// A fact that a request or an answer shows.
+/// A fact that a request or response reveals.
 #[derive(PartialEq, Debug)]
 pub enum Shown {
     /// The leader's high watermark.
@@ -136,13 +136,13 @@ pub enum Shown {
     Start(TopicPartition, Offset),
     /// This node fetches from that leader, in that epoch.
     Follows(TopicPartition, NodeName, i32),
-    /// That follower has its log up to this offset, and this epoch at its end.
+    /// That follower's log ends at this offset, in this epoch.
     Fetched(TopicPartition, NodeName, Offset, i32),
     /// This broker has recovered its logs, and wants to be unfenced.
     Ready,
     Marker(MarkerAnswer),
     Share(ShareMessage),
-    /// Something that has happened on this node.
+    /// An event on this node.
     Event(Event),
 }
 
@@ -154,10 +154,10 @@ struct Commit {
     offset: Offset,
 }
 
-/// More commits than can be on their way. Those before them have lost their connections.
+/// More commits than can be in flight. Older ones have lost their connections.
 const MOST_COMMITS: usize = 10_000;
 
-/// More batches than a producer sends again.
+/// More batches than a producer can be retrying.
 const MOST_NUMBERED: usize = 100;
 
 impl Requests {
@@ -173,12 +173,12 @@ impl Requests {
         }
     }
 
-    /// Begins to read a connection that a client has opened.
+    /// Starts decoding an inbound connection.
     pub fn accepted(&mut self, connection: u64, from: &Address) {
         self.connections.insert(connection, Conversation::with(from, true));
     }
 
-    /// Begins to read a connection that the node has opened itself, as a follower does.
+    /// Starts decoding an outbound connection, such as a follower's.
     pub fn connected(&mut self, connection: u64, to: &Address) {
         self.connections.insert(connection, Conversation::with(to, false));
     }
@@ -187,7 +187,7 @@ impl Requests {
         self.connections.remove(&connection);
     }
 
-    /// Reads what the node has sent, and returns the facts that it has told others.
+    /// Decodes bytes that the node sent, and returns the facts that they reveal.
     pub fn sent(&mut self, connection: u64, bytes: &[u8]) -> Vec<Shown> {
         match self.connections.get(&connection) {
             Some(Conversation { serves: true, .. }) => self.answers(connection, bytes),
@@ -195,7 +195,7 @@ impl Requests {
         }
     }
 
-    /// Reads what the node has received, and returns the facts that it has learnt.
+    /// Decodes bytes that the node received, and returns the facts that they reveal.
     pub fn received(&mut self, connection: u64, bytes: &[u8]) -> Vec<Shown> {
         match self.connections.get(&connection) {
             Some(Conversation { serves: false, .. }) => self.answers(connection, bytes),
@@ -207,7 +207,7 @@ impl Requests {
         let Some(conversation) = self.connections.get_mut(&connection) else { return Vec::new() };
         conversation.requests.add(bytes);
         let frames: Vec<Bytes> = std::iter::from_fn(|| conversation.requests.take()).collect();
-        // A request that cannot be read will be refused.
+        // A malformed request is ignored, since the broker rejects it.
         frames.into_iter().filter_map(|frame| self.request(connection, frame)).flatten().collect()
     }
 
@@ -226,7 +226,7 @@ impl Requests {
             }
         }
         for (frame, correlation, asked) in answers {
-            // The client will say itself that it cannot read an answer.
+            // A malformed response is ignored, since the client reports it.
             let read = self.answer((connection, correlation), &peer, frame, asked);
             shown.extend(read.unwrap_or_default());
         }
@@ -255,7 +255,7 @@ impl Requests {
             Question::Markers => {
                 refusals::of_markers(&answer.read()?).into_iter().map(Shown::Marker).collect()
             }
-            // The effects of these two are in the log by now, or they have none.
+            // By now these two requests have either reached the log or had no effect.
             Question::End => {
                 self.ends.retain(|_, (asked, _)| *asked != ticket);
                 Vec::new()
@@ -287,7 +287,7 @@ impl Requests {
         Vec::from_iter(voted.map(|voted| Shown::Event(Event::Broker(voted))))
     }
 
-    /// Returns what `show` makes of each partition of a Fetch.
+    /// Maps each partition of a Fetch request through `show`.
     fn fetches(
         &self,
         request: &FetchRequest,
@@ -304,7 +304,7 @@ impl Requests {
         shown
     }
 
-    /// `leader` has sent the answer; `None` if this node has.
+    /// Returns the facts in a Fetch response. `leader` is its sender; `None` if this node sent it.
     fn fetched(&self, answer: &FetchResponse, leader: Option<&NodeName>) -> Vec<Shown> {
         let mut shown = Vec::new();
         for topic in &answer.responses {
@@ -316,7 +316,7 @@ impl Requests {
                     shown.push(Shown::Start(partition.clone(), Offset(one.log_start_offset)));
                 }
                 match leader {
-                    // The follower cuts its log first. Until then the high watermark says nothing of its records.
+                    // The follower must truncate first. Until then the high watermark says nothing about its records.
                     Some(leader) if epoch >= 0 => {
                         let end = Offset(one.diverging_epoch.end_offset);
                         let change = ReplicaChange::Diverged { leader: leader.clone(), epoch, end };
@@ -329,13 +329,13 @@ impl Requests {
         shown
     }
 
-    /// Returns the changes of ISRs for which this node asks.
+    /// Returns the ISR changes that this node requests.
     fn alters(&self, request: &AlterPartitionRequest) -> Vec<Shown> {
         let mut shown = Vec::new();
         for topic in &request.topics {
             for one in &topic.partitions {
                 let partition = self.metadata.partition("", topic.topic_id, one.partition_index);
-                // Version 3 has the epochs (KIP-903).
+                // Version 3 adds broker epochs (KIP-903).
                 let with_epochs = one.new_isr_with_epochs.iter().map(|member| &member.broker_id);
                 let wanted: Vec<_> =
                     one.new_isr.iter().chain(with_epochs).map(|id| BrokerId(id.0)).collect();
@@ -381,7 +381,7 @@ impl Requests {
                 };
                 let base_sequence = batch.base_sequence;
                 if one.error_code != 0 {
-                    // The leader did not take it, so the next attempt is the first again.
+                    // The leader rejected it, so the next attempt is not a duplicate.
                     let before = self.numbered.entry(batch.producer.clone()).or_default();
                     before.retain(|sequence| *sequence != base_sequence);
                 } else if batch.is_again {
@@ -436,7 +436,7 @@ impl Requests {
         Some(shown)
     }
 
-    /// Reads a request of this node.
+    /// Decodes a request that this node sent.
     fn asks(&mut self, peer: &NodeName, key: ApiKey, frame: Bytes, version: i16) -> Option<Read> {
         Some(match key {
             ApiKey::Fetch => {
@@ -469,7 +469,7 @@ impl Requests {
         })
     }
 
-    /// Reads a request of another machine.
+    /// Decodes a request that this node received.
     fn is_asked(
         &mut self,
         ticket: Ticket,
@@ -499,7 +499,7 @@ impl Requests {
             ApiKey::Produce => {
                 let request: ProduceRequest = decode_request(frame, version).ok()?;
                 let batches = self.numbered(&request);
-                // Without acknowledgements there is no answer.
+                // With acks=0 there is no response.
                 (request.acks != 0).then_some(Question::Produce(batches))?
             }
             ApiKey::ShareFetch => {
@@ -594,7 +594,7 @@ impl Requests {
         self.commits.push(Commit { ticket, client, group: group.to_owned(), partition, offset });
     }
 
-    /// Returns who has committed an offset that is in the log now.
+    /// Returns the client that committed an offset which has just reached the log.
     pub fn committer(
         &mut self,
         group: &str,
@@ -607,18 +607,18 @@ impl Requests {
         Some(self.commits.remove(found).client)
     }
 
-    /// Returns the machine that has last joined the group under this `group.instance.id`.
+    /// Returns the machine that last joined the group with this `group.instance.id`.
     pub fn instance(&self, group: &str, id: &str) -> Option<&NodeName> {
         self.instances.get(&(group.to_owned(), id.to_owned()))
     }
 
-    /// Returns why the coordinator has decided to end a transaction: a request asked for it, or its time was over.
+    /// Returns why the coordinator decided to end a transaction: on a request, or on timeout.
     pub fn reason(&mut self, transactional_id: &str) -> DecisionReason {
         self.ends.remove(transactional_id).map_or(DecisionReason::Timeout, |(_, reason)| reason)
     }
 }
 
-/// Returns the vote for which a candidate asks. A pre-vote is none (KIP-996).
+/// Returns the vote that a candidate requests; `None` for a pre-vote (KIP-996).
 fn vote_of(request: &VoteRequest) -> Option<Vote> {
     let asked = request.topics.first()?.partitions.first()?;
     (!asked.pre_vote).then_some((asked.replica_epoch, BrokerId(asked.replica_id.0)))
@@ -635,7 +635,7 @@ fn deleted(answer: &DeleteRecordsResponse) -> Vec<Shown> {
     shown
 }
 
-/// Returns the error code of each partition in the answer to a commit.
+/// Returns the error code of each partition in a commit response.
 fn commit_errors(answer: Answer, is_transactional: bool) -> Option<Vec<i16>> {
     if is_transactional {
         let topics = answer.read::<TxnOffsetCommitResponse>()?.topics.into_iter();
@@ -645,7 +645,7 @@ fn commit_errors(answer: Answer, is_transactional: bool) -> Option<Vec<i16>> {
     Some(topics.flat_map(|topic| topic.partitions).map(|one| one.error_code).collect())
 }
 
-/// Returns the names of the brokers that are not among the others.
+/// Returns the names of the `brokers` that are not in `others`.
 fn only_in(brokers: &[BrokerId], others: &[BrokerId]) -> Vec<NodeName> {
     brokers.iter().filter(|id| !others.contains(id)).map(|id| name_of(*id)).collect()
 }

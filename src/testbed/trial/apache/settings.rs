@@ -1,4 +1,4 @@
-//! The `server.properties` of each node, from the plan.
+//! Generates each node's `server.properties` from the plan.
 
 use retrial_events::name_of;
 use retrial_plan::{ConfigMap, Controllers, Plan};
@@ -6,14 +6,14 @@ use retrial_types::BrokerId;
 
 use crate::cluster::BROKER_PORT;
 
-/// Where a node has its logs, in its own folder.
+/// The log directory, relative to the node's working directory.
 pub const LOG_DIRECTORY: &str = "data";
-/// Has the ids of a log directory, its node and its cluster.
+/// The file that holds the ids of a log directory, its node and its cluster.
 pub const META_PROPERTIES: &str = "meta.properties";
-/// A random UUID, as `kafka-storage` makes one. It may be any.
+/// An arbitrary UUID in the format of `kafka-storage random-uuid`.
 pub const CLUSTER_ID: &str = "cmV0cmlhbC1jbHVzdGVyAA";
 
-/// A broker of Kafka 4 does not start with a small value (KIP-1030), so each topic gets it instead.
+/// A Kafka 4 broker does not start with a small value (KIP-1030), so it is set on each topic instead.
 const SEGMENTS: &str = "log.segment.bytes";
 
 const CONTROLLER_PORT: u16 = 9093;
@@ -33,7 +33,8 @@ const SMALL: [(&str, &str); 10] = [
     ("auto.create.topics.enable", "false"),
 ];
 
-/// Kafka refuses its own times of KIP-848 outside of these bounds. This project's broker has them only when it is served.
+/// Kafka rejects KIP-848 timeouts outside these bounds, so they are lifted. Retrial's broker enforces them only in
+/// `retrial serve`.
 const UNBOUNDED: [(&str, &str); 4] = [
     ("group.consumer.min.heartbeat.interval.ms", "1"),
     ("group.consumer.max.heartbeat.interval.ms", "2147483647"),
@@ -41,12 +42,13 @@ const UNBOUNDED: [(&str, &str); 4] = [
     ("group.consumer.max.session.timeout.ms", "2147483647"),
 ];
 
-/// When this time is over, a broker of 4.4 that is no voter computes without a pause until it reaches a controller
-/// (`scenarios/found`). A virtual second then takes a minute. The time has no other effect on such a broker, so it gets a day.
+/// Once this timeout expires, a 4.4 broker that is not a voter busy-loops until it reaches a controller
+/// (`scenarios/found`), and a virtual second takes a real minute. The timeout has no other effect on such a broker, so
+/// it is set to a day.
 const FETCH_TIMEOUT: (&str, &str) = ("controller.quorum.fetch.timeout.ms", "86400000");
 const SPINS_SINCE: [u32; 2] = [4, 4];
 
-/// Returns the settings of a node in this release. Those of the plan win.
+/// Returns the settings of a node in this release. The plan's settings take precedence.
 pub fn of_node(
     plan: &Plan,
     id: BrokerId,
@@ -98,7 +100,7 @@ pub fn of_node(
         settings.retain(|(known, _)| known != name);
         settings.push((name.clone(), value.clone()));
     }
-    // If there are several voters, the plan's time is meant for them.
+    // If there are several voters, the plan's timeout is meant for them.
     let is_meant = voters.len() == 1 && plan.cluster.config.contains_key(FETCH_TIMEOUT.0);
     if release >= SPINS_SINCE && !is_voter && !is_meant {
         settings.retain(|(known, _)| known != FETCH_TIMEOUT.0);
@@ -107,8 +109,8 @@ pub fn of_node(
     settings
 }
 
-/// Returns the settings of node 1 or 2 of the cluster that runs while a release is prepared. The ports are those for
-/// clients, and then those for controllers.
+/// Returns the settings of node 1 or 2 of the warm-up cluster that runs while a release is prepared. `ports` holds the
+/// two client ports, then the two controller ports.
 pub fn of_rehearsal(node: i32, ports: [u16; 4]) -> Vec<(&'static str, String)> {
     let [for_clients, for_controllers] = [0, 2].map(|first| ports[first + usize::from(node == 2)]);
     let mut settings = vec![
@@ -131,7 +133,7 @@ pub fn of_rehearsal(node: i32, ports: [u16; 4]) -> Vec<(&'static str, String)> {
     settings
 }
 
-/// Returns the settings of a topic. Kafka 4 takes small segments only under another name.
+/// Returns the settings of a topic. Kafka 4 accepts small segments only as `internal.segment.bytes`.
 pub fn of_topic(plan: &Plan, config: &ConfigMap, major: u32) -> Vec<(String, String)> {
     let mut config = config.clone();
     let segments = config.shift_remove("segment.bytes");

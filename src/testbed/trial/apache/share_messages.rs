@@ -1,4 +1,4 @@
-//! Reads the messages of a leader with the members of share groups, and with their share coordinators.
+//! Decodes a leader's traffic with share group members and share coordinators.
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,7 +15,7 @@ use super::metadata::Metadata;
 /// The epoch with which a member closes its share session (`ShareRequestMetadata.FINAL_EPOCH`).
 const FINAL_EPOCH: i32 = -1;
 
-/// A request: its connection and its correlation id.
+/// Identifies a request by its connection and correlation id.
 pub type Ticket = (u64, i32);
 
 /// A ShareFetch or a ShareAcknowledge.
@@ -28,7 +28,7 @@ pub struct MemberRequest {
     pub acknowledgements: Vec<(TopicPartition, Acknowledgement)>,
 }
 
-/// States of a group's partitions, or changes of them.
+/// The states of a group's share partitions, or updates to them.
 #[derive(PartialEq, Debug)]
 pub struct States {
     pub group: Arc<str>,
@@ -39,17 +39,17 @@ pub struct States {
 #[derive(PartialEq, Debug)]
 pub enum ShareMessage {
     Asked(Ticket, MemberRequest),
-    /// The member has got these records, for so long.
+    /// The member acquired these records, with this lock duration.
     Answered(Ticket, Vec<SharedRecords>, Duration),
-    /// A share coordinator has told these states.
+    /// A share coordinator returned these states.
     Read(States),
-    /// A share coordinator has stored these changes.
+    /// A share coordinator stored these updates.
     Written(States),
-    /// The connection with this number has ended.
+    /// This connection was closed.
     Closed(u64),
 }
 
-/// Reads a ShareFetch or a ShareAcknowledge, which have these fields in common.
+/// Generates a decoder for ShareFetch or ShareAcknowledge, which have these fields in common.
 macro_rules! member_request {
     ($name:ident $request:ty) => {
         pub fn $name(request: $request, client: Arc<str>, metadata: &Metadata) -> MemberRequest {

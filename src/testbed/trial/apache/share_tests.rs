@@ -1,4 +1,4 @@
-//! Tests which locks the messages of a leader show, and which of their ends.
+//! Tests how acquisition locks and their release are inferred from a leader's traffic.
 
 use std::time::Duration;
 

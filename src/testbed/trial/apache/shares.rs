@@ -1,8 +1,8 @@
-//! Follows the locks of share groups (KIP-932) at one leader, from its messages.
+//! Infers the acquisition locks of share groups (KIP-932) at one leader from its traffic.
 //!
-//! A lock shows in the answer to ShareFetch. Its end shows when a share coordinator has stored it, or when the leader gives the
-//! record out again. It needs a reason, too: an acknowledgement, the end of the member's session, or the lock's time. Without
-//! one the lock stays, and `one-lock-holder` is violated by the next.
+//! A lock appears in a ShareFetch response. Its release appears when a share coordinator stores it, or when the leader
+//! delivers the record again. A release also needs a reason: an acknowledgement, the end of the member's session, or
+//! lock expiry. Without one the lock is kept, and the next delivery shows up as a second holder.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,30 +14,30 @@ use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
 use super::share_messages::{MemberRequest, ShareMessage, States, Ticket};
 
-/// How much earlier than its duration says a lock can expire. Kafka's `SystemTimer.add` rounds the current time down to a
-/// millisecond, and a node's clock runs a fraction of one ahead of the world's.
+/// How early a lock can expire. Kafka's `SystemTimer.add` rounds the current time down to a millisecond, and a node's
+/// clock runs up to a fraction of a millisecond ahead of the simulation's.
 const TIMER_ERROR: Duration = Duration::from_millis(2);
 
-/// The facts about a leader that no message of a share group has.
+/// The facts about a leader that share group messages do not contain.
 pub trait Leader {
     fn config(&self, group: &str) -> ShareGroupConfig;
-    /// Returns the start of its log, and its high watermark.
+    /// Returns its log start offset and high watermark.
     fn bounds(&self, partition: &TopicPartition) -> (Offset, Offset);
     /// Returns the offsets of aborted records in its log.
     fn aborted(&self, partition: &TopicPartition) -> Vec<i64>;
 }
 
-/// The share partitions of one start of a node.
+/// The share partitions of one run of a node.
 #[derive(Default)]
 pub struct Shares {
     partitions: SortedMap<(Arc<str>, TopicPartition), SharePartition>,
-    /// The requests that have no answer yet, each with the time at which it came.
+    /// The requests in flight, each with its arrival time.
     asked: SortedMap<Ticket, (MemberRequest, Instant)>,
 }
 
 #[derive(Default)]
 struct SharePartition {
-    /// All records before it are finished. `None` until the leader has shown where it begins.
+    /// The share-partition start offset; `None` until the leader's traffic has revealed it.
     start: Option<i64>,
     /// The finished offsets from the start on.
     finished: SortedSet<i64>,
@@ -48,7 +48,7 @@ struct Lock {
     client: Arc<str>,
     connection: u64,
     delivery: i16,
-    /// It cannot run out before this time.
+    /// The earliest time at which it can expire.
     until: Instant,
     has_session: bool,
 }
@@ -62,7 +62,7 @@ impl Lock {
 }
 
 impl Shares {
-    /// Returns the events that a message shows.
+    /// Applies a message, and returns the events that it implies.
     pub fn take(&mut self, message: ShareMessage, now: Instant, leader: &dyn Leader) -> Vec<Event> {
         let mut events = Vec::new();
         match message {
@@ -101,7 +101,7 @@ impl Shares {
         }
     }
 
-    /// Begins a share partition again, without locks.
+    /// Reinitialises a share partition, without locks.
     fn load(
         &mut self,
         group: &Arc<str>,
@@ -166,7 +166,7 @@ impl Shares {
         changes.into_iter().map(|change| change.of(group.clone())).collect()
     }
 
-    /// Ends the locks of the deliveries that a change has.
+    /// Releases the locks of the deliveries that a stored update covers.
     fn settle(
         &mut self,
         group: &Arc<str>,
@@ -187,7 +187,7 @@ impl Shares {
                 let own = self.asked.values().filter(|(it, _)| it.client == lock.client);
                 let told = own.flat_map(|(request, _)| &request.acknowledgements);
                 let mut told = told.filter(|(of, _)| of == id).filter_map(|(_, it)| it.of(offset));
-                // An acknowledgement that comes too late is not what the leader stores.
+                // An acknowledgement that arrived too late does not match the stored state.
                 let taken = told.find(|how| {
                     (*how == Settlement::Accepted) == (batch.state == ACKNOWLEDGED)
                         && (how.gives_back() || batch.state != AVAILABLE)
@@ -201,7 +201,7 @@ impl Shares {
         changes
     }
 
-    /// Moves the start behind the records that are finished with this state.
+    /// Advances the start offset past the records that this state finishes.
     fn advance(
         &mut self,
         group: &Arc<str>,
@@ -214,7 +214,7 @@ impl Shares {
         for batch in state.batches.iter().filter(|batch| batch.state != AVAILABLE) {
             partition.finished.extend(batch.first..=batch.last);
         }
-        // The leader archives aborted records, and does not store that.
+        // The leader archives aborted records without storing that.
         if leader.config(group).isolation == IsolationLevel::ReadCommitted {
             partition.finished.extend(leader.aborted(id));
         }
@@ -229,7 +229,7 @@ impl Shares {
     }
 }
 
-/// Adds the end of a lock. Neighbours that end alike are one change.
+/// Adds the release of a lock, merging it with the previous one if they are adjacent and alike.
 fn add_settled(
     changes: &mut Vec<GroupChange>,
     partition: &TopicPartition,

@@ -1,5 +1,5 @@
-//! Tests how the files of a node reach its simulated disk, and come back from there, and what its requests show.
-//! The tests write as a JVM does.
+//! Tests how a node's files are mirrored to and restored from its simulated disk, and what its traffic reveals. The
+//! tests write files as a JVM would.
 #![allow(clippy::disallowed_methods, reason = "a JVM has real files")]
 
 use std::{
@@ -49,7 +49,7 @@ fn append(file: &Path, bytes: &[u8]) {
     file.write_all(bytes).unwrap();
 }
 
-/// Says what is new: `grown 2` for a number of batches.
+/// Summarises the changes since the last scan, such as `grown 2` for two batches.
 fn told(logs: &mut Logs) -> Vec<String> {
     let news = logs.news().unwrap().into_iter();
     let told = news.map(|news| match news {
@@ -64,7 +64,7 @@ fn told(logs: &mut Logs) -> Vec<String> {
     told.collect()
 }
 
-/// Runs a machine with a formatted log directory. It gets its folder, and how often it was started.
+/// Runs a machine with a formatted log directory. The program gets its directory and its start count.
 fn on_a_node<F: Future<Output = ()> + Send + 'static>(
     starts: usize,
     run: impl Fn(Arc<dyn Disk>, PathBuf, usize) -> F + Copy + Send + Sync + 'static,
@@ -116,7 +116,7 @@ fn each_change_of_a_log_is_told_once() {
         fs::File::options().write(true).open(&log).unwrap().set_len(batch(0).len() as u64).unwrap();
         assert_eq!(told(&mut logs), ["orders-0 cut"]);
 
-        // Compaction puts another file in its place.
+        // Compaction replaces the file.
         let cleaned = folder.join("cleaned");
         append(&cleaned, &batch(1));
         fs::rename(cleaned, &log).unwrap();
@@ -127,7 +127,7 @@ fn each_change_of_a_log_is_told_once() {
         fs::remove_file(&log).unwrap();
         assert_eq!(told(&mut logs), ["orders-0 begins 2"]);
 
-        // The topic is deleted and made again between two looks.
+        // The topic is deleted and recreated between two scans.
         fs::rename(folder.join("data/orders-0"), folder.join("data/orders-0.1-delete")).unwrap();
         fs::create_dir(folder.join("data/orders-0")).unwrap();
         append(&log, &batch(0));
@@ -289,9 +289,9 @@ fn metadata_is_committed_when_a_majority_has_the_same_batch_of_the_newest_epoch(
         metadata.end()
     };
     assert_eq!(append("c1", 1, 0), Offset(0));
-    // Two logs are as long, and differ.
+    // The two logs have the same length but differ.
     assert_eq!(append("c2", 2, 0), Offset(0));
-    // The batch of c2 may still take the place of this one.
+    // The batch of c2 may still replace this one.
     assert_eq!(append("c3", 1, 0), Offset(0));
     assert_eq!(append("c1", 3, 1), Offset(0));
     metadata.cut(&"c1".into(), Offset(1));

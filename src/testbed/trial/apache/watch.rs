@@ -1,4 +1,4 @@
-//! Watches one start of a node: what it prints, sends and syncs, and what its logs then have.
+//! Observes one run of an Apache Kafka node: its output, traffic, syncs and logs.
 
 use std::{io, path::Path, sync::Arc};
 
@@ -47,29 +47,29 @@ pub struct Watch {
     pub said: Lock<Said>,
 }
 
-/// The partitions that the node shall lead.
+/// The partitions that the metadata assigns to this node as leader.
 #[derive(Default)]
 pub struct Leading {
-    /// The end of the metadata that was looked at.
+    /// The metadata offset up to which this is current.
     read: Offset,
-    /// Those that it has not begun to lead yet, with the epochs.
+    /// Those that it has not started leading yet, with their epochs.
     next: Vec<(TopicPartition, i32)>,
 }
 
-/// The state of a partition on the node, as far as it has shown it.
+/// The observed state of a partition on this node.
 pub struct Seen {
     /// The last epoch in which it has led or followed; -1 before any.
     epoch: i32,
-    /// `None` until it has shown where a log starts that it has recovered.
+    /// The log start offset; `None` after a recovery, until it is observed again.
     start: Option<Offset>,
     end: Offset,
     /// The last high watermark that was recorded; -1 before any.
     high_watermark: Offset,
-    /// That of the leader, as it has told this follower; -1 before any.
+    /// The high watermark that the leader last sent to this follower; -1 before any.
     of_leader: Offset,
     /// True once it has sent a Fetch.
     follows: bool,
-    /// Where the log of each follower ends, and its last epoch, as it has told this leader.
+    /// The log end offset and last epoch that each follower has reported to this leader.
     fetched: SortedMap<NodeName, (Offset, i32)>,
 }
 
@@ -99,7 +99,7 @@ impl Watch {
         self.machines.record(&self.node, None, event);
     }
 
-    /// Records what the node finds in its logs when it starts again.
+    /// Records the contents of the node's logs after a restart.
     pub fn starts_again(&self) {
         let partitions = match self.logs.lock().partitions() {
             Ok(partitions) => partitions,
@@ -121,11 +121,11 @@ impl Watch {
         }
     }
 
-    /// Records what the node has appended and cut since the last time.
+    /// Scans the logs, and records what the node has appended and truncated since the last scan.
     fn look(&self) {
         let news = match self.logs.lock().news() {
             Ok(news) => news,
-            // The files of a deleted topic go while they are looked at.
+            // The files of a deleted topic may disappear during the scan.
             Err(error) if error.kind() == io::ErrorKind::NotFound => return,
             Err(error) => return self.escaped(&format!("has logs that cannot be read: {error}")),
         };
@@ -139,7 +139,7 @@ impl Watch {
         for change in news {
             match change {
                 News::Grown(partition, batches) => self.appended(&partition, batches),
-                // No leader has asked for this cut, so the node has found a damaged batch.
+                // No leader caused this truncation, so the node found a corrupt batch during recovery.
                 News::Cut(partition, bytes) if !self.with(&partition, |seen| seen.follows) => {
                     self.recovered(partition, bytes);
                 }
@@ -149,7 +149,7 @@ impl Watch {
                     self.record(LogChange::Truncated { from, to }.of(partition));
                 }
                 News::Begins(partition, offset) => {
-                    // A segment goes only when the start has moved.
+                    // A segment is deleted only after the log start offset has advanced.
                     self.with(&partition, |seen| _ = seen.start.get_or_insert_default());
                     self.starts(partition, offset);
                 }
@@ -164,7 +164,7 @@ impl Watch {
         self.commit();
     }
 
-    /// Records a fact that a message of the node shows.
+    /// Records a fact that the node's traffic has revealed.
     fn learn(&self, shown: Shown) {
         match shown {
             Shown::HighWatermark(partition, offset) => self.show(&partition, offset),
@@ -197,7 +197,7 @@ impl Watch {
         }
     }
 
-    /// Notes that a log is shorter now, and returns where it has ended before.
+    /// Sets the end offset of a truncated log, and returns the previous one.
     fn ends(&self, partition: &TopicPartition, end: Offset) -> Offset {
         if is_metadata(partition) {
             self.metadata.cut(&self.node, end);
@@ -205,7 +205,7 @@ impl Watch {
         self.with(partition, |seen| std::mem::replace(&mut seen.end, end))
     }
 
-    /// Records a later start of a log.
+    /// Records an advance of the log start offset.
     fn starts(&self, partition: TopicPartition, offset: Offset) {
         let before = self.with(&partition, |seen| seen.start);
         self.with(&partition, |seen| seen.start = before.max(Some(offset)));
@@ -214,7 +214,8 @@ impl Watch {
         }
     }
 
-    /// Records the first Fetch of a follower in an epoch. In the quorum a node also fetches to find the leader.
+    /// Records a follower's first Fetch in an epoch. The metadata log is excluded, since nodes also fetch it to
+    /// discover the leader.
     fn follows(&self, partition: TopicPartition, leader: NodeName, epoch: i32) {
         let before = self.with(&partition, |seen| seen.epoch);
         self.with(&partition, |seen| {
@@ -243,7 +244,8 @@ impl Watch {
         let mut end = Offset(0);
         for batch in Batches::new(batches.clone()).flatten() {
             let header = &batch.header;
-            // A leader may not know that it is deposed. A follower may fetch what it has once written itself.
+            // A leader may not know that it has been deposed, and a follower may fetch batches that it once wrote
+            // itself.
             let is_own = self.metadata.leader_in(partition, header.leader_epoch.0)
                 == Some(self.node.clone())
                 && self.with(partition, |seen| seen.epoch) <= header.leader_epoch.0;
@@ -276,7 +278,7 @@ impl Watch {
                 .into_iter()
                 .for_each(|event| self.record(event));
         }
-        // A record without other replicas is committed at once.
+        // With a single replica, a record is committed immediately.
         if leads && self.metadata.is_alone(partition) {
             self.show(partition, end);
         }
@@ -291,7 +293,7 @@ impl Watch {
         }
     }
 
-    /// Records the high watermarks that the node has as a follower: those of its leaders, as far as its logs reach.
+    /// Records the node's high watermarks as a follower: the leader's, capped at its own log end offset.
     fn follow(&self) {
         let mut reached = Vec::new();
         for (partition, seen) in self.seen.lock().iter() {
@@ -330,11 +332,11 @@ impl Watch {
         }
     }
 
-    /// Records the groups that the node reads, if it has become their coordinator.
+    /// Records the groups that the node loads, if it has become their coordinator.
     fn load(&self, partition: &TopicPartition, epoch: i32, start: Offset) {
         let mut decisions = self.decisions.lock();
         let Some(journal) = decisions.get_mut(partition) else { return };
-        // After a restart it may go on in its epoch.
+        // After a restart it may continue in the same epoch.
         let from =
             if epoch == journal.epoch { self.with(partition, |seen| seen.end) } else { start };
         let events =
@@ -343,7 +345,7 @@ impl Watch {
         events.into_iter().for_each(|event| self.record(event));
     }
 
-    /// Reads what a coordinator on this node has decided, if the batch has that.
+    /// Decodes a batch that a coordinator on this node has written. Ignores batches of other topics.
     fn decide(&self, partition: &TopicPartition, batch: &Batch) {
         let topic = partition.topic.as_str();
         if topic != OFFSETS_TOPIC && topic != TRANSACTIONS_TOPIC {
@@ -361,7 +363,7 @@ impl Watch {
         });
     }
 
-    /// Records the decisions in the partitions of this leader that all of the ISR has fetched.
+    /// Records the coordinator events of the batches that the whole ISR has now fetched from this leader.
     fn commit(&self) {
         let least = self.defaults.topic_defaults.min_insync_replicas as usize;
         let mut committed = Vec::new();
@@ -384,7 +386,7 @@ impl Watch {
             committed.extend(end.map(|end| (partition.clone(), end, events)));
         }
         for (partition, end, events) in committed {
-            // The leader tells its followers only when it answers their next Fetch, which may wait.
+            // Followers learn the high watermark only from their next Fetch response, which may be delayed.
             self.show(&partition, end.max(self.with(&partition, |seen| seen.high_watermark)));
             events.into_iter().for_each(|event| self.record(event));
         }
@@ -439,13 +441,14 @@ impl Observer for Watch {
         true
     }
 
-    /// The history knows what is in the logs before others can learn it. A step may stop the node at that.
+    /// Scans the logs, so that the history has their contents before any peer can learn of them. A step triggered by
+    /// these events may stop the node.
     fn sends(&self, _: u64) {
         self.look();
     }
 
     fn sent(&self, connection: u64, bytes: &[u8]) {
-        // A controller says nothing before it has recovered its log.
+        // A controller sends nothing until it has recovered its log.
         if !self.is_broker {
             self.learn(Shown::Ready);
         }
@@ -493,7 +496,7 @@ impl Observer for Watch {
     }
 }
 
-/// Returns the part that a transactional batch has in its transaction.
+/// Returns the producer epoch of a transactional batch, and its marker if it is one.
 fn part_of(batch: &Batch) -> TransactionPart {
     let marker = EndTransactionMarker::read(batch).ok().flatten();
     TransactionPart {

@@ -15,10 +15,10 @@ use super::observe::{BrokerRecorder, Common};
 
 /// Kafka's default port.
 pub(crate) const BROKER_PORT: u16 = 9092;
-/// The id may be any fixed text.
+/// An arbitrary fixed id.
 const CLUSTER_ID: &str = "retrial-cluster";
 
-/// The replicas that each broker has at the start, from the plan.
+/// The initial assignment of replicas to brokers, from the plan.
 #[derive(Clone, Debug)]
 pub(crate) struct Placement {
     brokers: u32,
@@ -73,7 +73,7 @@ fn apart(controllers: Controllers) -> impl Iterator<Item = BrokerId> {
     controllers.ids().filter(move |_| is_apart)
 }
 
-/// Returns the addresses that clients connect to first.
+/// Returns the bootstrap addresses for clients.
 pub(crate) fn bootstrap(plan: &Plan) -> Vec<Address> {
     let placement = Placement::of(plan);
     placement.brokers().map(|name| Address::new(&*name, BROKER_PORT)).collect()
@@ -84,10 +84,10 @@ fn endpoint(id: BrokerId, rack: Option<&str>) -> BrokerEndpoint {
     BrokerEndpoint { id, advertised, rack: rack.map(str::to_owned) }
 }
 
-/// Puts every broker and controller of the plan on its machine, not started yet.
+/// Installs every broker and controller of the plan on its machine, without starting it.
 ///
 /// # Errors
-/// Returns the settings in `cluster.config` that Kafka's broker refuses.
+/// Returns the settings in `cluster.config` that Kafka's broker rejects.
 pub(crate) fn add_brokers(
     plan: &Plan,
     machines: &Machines,
@@ -102,7 +102,7 @@ pub(crate) fn add_brokers(
         let rack = plan.cluster.racks.get(id as usize - 1);
         brokers.push(endpoint(BrokerId(id as i32), rack.map(String::as_str)));
     }
-    // Each node, with the brokers that it knows from the beginning.
+    // Each node, with the brokers that it knows initially.
     let first = brokers.iter().chain(&controllers);
     let mut nodes: Vec<_> = first.map(|node| (node.clone(), brokers.clone())).collect();
     for (name, rack) in plan.added_brokers() {

@@ -1,19 +1,19 @@
-//! Reads a replica's log from its disk, without the broker.
+//! Reads a replica's log directly from its disk.
 //!
-//! After a power loss, any part of an unsynced append or truncation may be on the disk, so a broker's events do not
-//! show its log. This reads the files with none of the broker's code, and the machine does not notice.
+//! After a power loss, any part of an unsynced append or truncation may have reached the disk, so a broker's events do
+//! not determine its log. This module shares no code with the broker, and does not affect the machine.
 
 use retrial_history::{BatchAt, TransactionResult, TransactionalBatch};
 use retrial_sim::DiskControl;
 use retrial_types::{Offset, TopicPartition};
 
-/// Bytes before a batch's records, in Kafka's format of version 2.
+/// The size of a record batch header in message format v2.
 const HEAD: usize = 61;
 /// Bits of a batch's attributes.
 const TRANSACTIONAL: u8 = 0x10;
 const CONTROL: u8 = 0x20;
-/// The place of a marker's type, from the end of its batch. The timestamp before it grows when compaction sets a time for its
-/// removal.
+/// The distance of a marker's type from the end of its batch. The offset from the start varies, because the timestamp
+/// delta grows when compaction sets a delete horizon.
 const MARKER_TYPE: usize = 9;
 
 /// The files of a log's segments in order, with their sizes in bytes.
@@ -32,7 +32,7 @@ pub(crate) fn transactions(
     contents_and_transactions(disk, partition).1
 }
 
-/// Returns what [`contents`] and [`transactions`] do.
+/// Returns the results of [`contents`] and [`transactions`] in one pass.
 pub(crate) fn contents_and_transactions(
     disk: &DiskControl,
     partition: &TopicPartition,
@@ -53,19 +53,19 @@ pub(crate) fn segments(disk: &DiskControl, partition: &TopicPartition) -> Segmen
     segments_of(disk.sizes(&partition.to_string()))
 }
 
-/// Chooses the segments among the files of a log, which are sorted. Segments are named by their first offset with leading
-/// zeros, so they are in order. A cleaned segment has its plain name only a little after it has replaced the others.
+/// Selects the segments from a log's sorted files. Their names are zero-padded base offsets, so they are in log order.
+/// A cleaned segment keeps the `.swap` suffix briefly after it has replaced the others.
 fn segments_of(mut files: Segments) -> Segments {
     files.retain(|(name, _)| name.ends_with(".log") || name.ends_with(".log.swap"));
     files.dedup_by(|(next, _), (name, _)| next.strip_suffix(".swap") == Some(name));
     files
 }
 
-/// A batch where it is stored.
+/// A batch and its location on disk.
 pub(crate) struct StoredBatch {
     /// The file of its segment.
     pub path: String,
-    /// The place of its first byte in the file.
+    /// Its byte offset in the file.
     pub position: u64,
     pub bytes: Vec<u8>,
     /// The offsets of its first and its last record.
@@ -121,7 +121,7 @@ fn place(batch: &[u8]) -> BatchAt {
     }
 }
 
-/// Returns `None` for a batch outside of transactions, and for the empty one that compaction leaves of a marker.
+/// Returns `None` for a non-transactional batch, and for the empty batch that remains of a compacted marker.
 fn transactional(batch: &[u8]) -> Option<TransactionalBatch> {
     let attributes = batch[22];
     if attributes & TRANSACTIONAL == 0 {

@@ -1,4 +1,4 @@
-//! Keeps the machines by name: their programs, their starts and stops, and the history of both.
+//! The machines of a trial: starts, stops and pauses their programs, and records these events.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 
 use crate::real_time::Handle;
 
-/// The way in which a program ended by itself.
+/// How a program ended by itself.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Exit {
     /// It closed its resources and returned.
@@ -21,7 +21,7 @@ pub(crate) enum Exit {
     Died,
 }
 
-/// The program that a machine runs from each of its starts. The number counts the starts, from 1.
+/// The program that a machine runs at each start. Its second argument is the start count, from 1.
 pub(crate) type Program = Arc<dyn Fn(Env, u32) -> BoxFuture<'static, Exit> + Send + Sync>;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -32,7 +32,7 @@ pub(crate) enum Status {
     Paused,
     /// Killed, without power, or ended by its own error.
     Down,
-    /// Shut down in order.
+    /// Shut down gracefully.
     Ended,
 }
 
@@ -47,21 +47,21 @@ struct Machine {
     program: Program,
     status: Status,
     starts: u32,
-    /// Asks the program to end, once after each start.
+    /// Signals a shutdown request to the current run.
     farewell: Arc<Notify>,
-    /// True if the program was asked to end.
+    /// True if a shutdown has been requested.
     is_leaving: bool,
-    /// True if the machine starts again once it has ended.
+    /// True if the machine restarts once it has stopped.
     again: bool,
-    /// A program that an error has ended starts again after this time.
+    /// The delay after which a failed program is restarted.
     restart_after: Option<Duration>,
     /// True if the machine lost its power at its last stop.
     lost_power: bool,
-    /// The ordinary process that the program is, in real time.
+    /// The program's operating system process, in real-time mode.
     process: Option<Handle>,
     /// Where Apache Kafka keeps its logs, in real files.
     log_directory: Option<PathBuf>,
-    /// The names of the further clients in its process, such as `billing/1+audit`.
+    /// The names of the additional clients in its process, such as `billing/1+audit`.
     clients: Vec<NodeName>,
 }
 
@@ -72,7 +72,7 @@ impl Machine {
     }
 }
 
-/// The least time in which a supervisor starts a program again.
+/// The minimum delay before a supervisor restarts a program.
 const LEAST_RESTART: Duration = Duration::from_millis(1);
 
 /// Handle to all machines of the trial; cheap to clone.
@@ -88,7 +88,7 @@ impl Machines {
         Machines { world, recorder, by_name: Arc::default() }
     }
 
-    /// Drops the programs of all machines. Programs hold this handle, so everything would stay in memory otherwise.
+    /// Drops the programs of all machines. They hold this handle, and the reference cycle would otherwise leak.
     pub(crate) fn clear(&self) {
         let machines = std::mem::take(&mut *self.by_name.lock());
         // The programs may use this handle while they are dropped.
@@ -120,12 +120,12 @@ impl Machines {
         }
     }
 
-    /// Lets a supervisor start the machine again after this time, whenever an error has ended its program.
+    /// Makes a supervisor restart the machine after this delay whenever its program fails.
     pub(crate) fn restart_after(&self, node: &str, time: Duration) {
         self.change(node, |machine| machine.restart_after = Some(time.max(LEAST_RESTART)));
     }
 
-    /// Notes that the machine's logs are also in real files.
+    /// Records that the machine's logs also exist as real files.
     pub(crate) fn keeps_logs_in(&self, node: &str, directory: PathBuf) {
         self.change(node, |machine| machine.log_directory = Some(directory));
     }
@@ -140,7 +140,7 @@ impl Machines {
         self.by_name.lock().get(node).is_some_and(|machine| machine.lost_power)
     }
 
-    /// Notes that the machine's program is an ordinary process.
+    /// Records the operating system process that runs the machine's program.
     pub(crate) fn runs_as(&self, node: &str, process: Handle) {
         self.change(node, |machine| machine.process = Some(process));
     }
@@ -155,7 +155,7 @@ impl Machines {
         self.status(node).is_some_and(Status::is_up)
     }
 
-    /// True if the machine runs its program from this start on.
+    /// True if the machine is up and has not been restarted since this start.
     pub(crate) fn runs(&self, node: &str, start: u32) -> bool {
         let machines = self.by_name.lock();
         machines.get(node).is_some_and(|machine| machine.starts == start && machine.status.is_up())
@@ -174,8 +174,9 @@ impl Machines {
         self.recorder.record(self.world.now().as_nanos(), node, cause, kind)
     }
 
-    /// Records an event of a client's program. A step may kill the program by one of its events. The program then runs
-    /// until it waits the next time, and what it does until then is not recorded: the last event's id is returned.
+    /// Records an event of a client's program, unless its machine is down. A step triggered by an event may kill the
+    /// program, which still runs until its next await. Its events until then are dropped, and the last recorded event's
+    /// id is returned.
     pub(crate) fn record_of_program(
         &self,
         node: &NodeName,
@@ -189,7 +190,7 @@ impl Machines {
         }
     }
 
-    /// Records an event of one of the clients in a machine's process. A client with a name of its own starts with its first
+    /// Records an event of one of the clients in a machine's process. A client with its own name starts at its first
     /// event, and stops and pauses with the machine.
     pub(crate) fn record_of_client(&self, node: &NodeName, client: &NodeName, kind: EventKind) {
         if client == node {
@@ -211,7 +212,7 @@ impl Machines {
         }
     }
 
-    /// Records an event of a machine, and before it a copy for each further client in its process.
+    /// Records an event of a machine, preceded by a copy for each additional client in its process.
     fn record_of_all(
         &self,
         node: &NodeName,
@@ -225,8 +226,8 @@ impl Machines {
         self.record(node, cause, event)
     }
 
-    /// Starts a machine that is not running. A machine that was asked to end starts once it has ended; other running
-    /// machines are left alone.
+    /// Starts a machine that is not running. A machine that is shutting down restarts once it has stopped; other
+    /// running machines are unaffected.
     pub(crate) fn start(&self, node: &NodeName, cause: Option<EventId>) {
         let (program, starts) = {
             let mut locked = self.by_name.lock();
@@ -261,7 +262,7 @@ impl Machines {
         self.record(node, cause, MachineEvent::Started { incarnation: starts });
     }
 
-    /// Asks a machine's program to shut down in order. A machine that is not up stays as it is.
+    /// Requests a graceful shutdown. Does nothing if the machine is not up.
     pub(crate) fn shut_down(&self, node: &NodeName) {
         if let Some(machine) = self.by_name.lock().get_mut(node)
             && machine.status.is_up()
@@ -272,17 +273,17 @@ impl Machines {
         }
     }
 
-    /// True if the machine was asked to end, and is still up.
+    /// True if a shutdown has been requested and the machine is still up.
     pub(crate) fn is_leaving(&self, node: &str) -> bool {
         self.by_name.lock().get(node).is_some_and(|it| it.is_leaving && it.status.is_up())
     }
 
-    /// True if a supervisor is about to start the machine's program again.
+    /// True if a supervisor is about to restart the machine's program.
     pub(crate) fn is_returning(&self, node: &str) -> bool {
         self.by_name.lock().get(node).is_some_and(|it| it.again && it.status == Status::Down)
     }
 
-    /// Waits until the machine's program is asked to end after its current start.
+    /// Returns a future that completes when a shutdown of the current run is requested.
     pub(crate) fn farewell(&self, node: &NodeName) -> impl Future<Output = ()> + use<> {
         let asked = self.by_name.lock().get(node).map(|machine| Arc::clone(&machine.farewell));
         async move {
@@ -319,14 +320,14 @@ impl Machines {
         }
     }
 
-    /// Kills the process or switches the power off. A machine that is not up stays as it is.
+    /// Kills the process or cuts the power. Does nothing if the machine is not up.
     pub(crate) fn stop(&self, node: &NodeName, loss: Loss, cause: Option<EventId>) {
         if !self.is_up(node) {
             return;
         }
         self.change(node, |machine| {
             machine.end(Status::Down, loss);
-            // The request to end is withdrawn.
+            // Cancel any pending shutdown and restart.
             machine.is_leaving = false;
             machine.again = false;
         });

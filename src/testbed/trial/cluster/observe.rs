@@ -1,4 +1,4 @@
-//! Writes the events of brokers into the history, without those that the history has from others.
+//! Records the events of brokers in the history, omitting those that it already has from another source.
 
 use retrial_env::Lock;
 use std::sync::Arc;
@@ -19,18 +19,18 @@ pub(super) struct Common(Arc<Lock<SharedFacts>>);
 
 #[derive(Default)]
 struct SharedFacts {
-    /// The end of the metadata that was recorded.
+    /// The offset up to which metadata has been recorded.
     ///
-    /// A broker that begins with a snapshot does not see single records. None is missed, because the snapshot's author
-    /// had replayed them all, and recorded those that were new.
+    /// A broker that starts from a snapshot does not see the individual records. None is missed, because the snapshot's
+    /// author replayed them all and recorded those that were new.
     metadata: Offset,
-    /// The clients that added offsets to a transaction, by group and producer id. The end of a transaction names only its
-    /// producer, and perhaps another coordinator reports it.
+    /// The clients that added offsets to a transaction, by group and producer id. The end of a transaction names only
+    /// its producer, and a different coordinator may report it.
     committers: SortedMap<(Arc<str>, i64), Arc<str>>,
 }
 
 impl Common {
-    /// True if no broker has recorded the record at the offset yet. It counts as recorded from now on.
+    /// Marks the metadata record at this offset as recorded. Returns true if it was not yet.
     fn is_news(&self, offset: Offset) -> bool {
         let mut facts = self.0.lock();
         let is_news = offset >= facts.metadata;
@@ -38,14 +38,14 @@ impl Common {
         is_news
     }
 
-    /// Continues from the end of a new controller's log. If that is before the recorded end, committed metadata was
-    /// lost, and the records that take its place are new.
+    /// Rewinds to the end of a new controller's log. If that is before the recorded end, committed metadata was lost,
+    /// and the records that replace it are new.
     fn goes_on_from(&self, end: Offset) {
         let mut facts = self.0.lock();
         facts.metadata = facts.metadata.min(end);
     }
 
-    /// Returns the change as the history shows it, if it does.
+    /// Converts a group change to its form in the history; `None` if it is omitted.
     fn shown(&self, group: &Arc<str>, change: GroupChange) -> Option<GroupChange> {
         match change {
             // The generation is recorded when its assignment is decided.
@@ -83,12 +83,13 @@ impl BrokerRecorder {
         self.machines.record(&self.node, None, event);
     }
 
-    /// True if a step has stopped the machine. Its current task runs on until it next waits, but reaches neither disk nor network.
+    /// True if a step has stopped the machine. Its current task runs until its next await, but reaches neither disk nor
+    /// network.
     fn has_stopped(&self) -> bool {
         !self.machines.is_up(&self.node)
     }
 
-    /// Records that the broker ended by itself. A failed write may have left whole batches in its metadata log.
+    /// Records that the broker halted on an error. A failed write may have left complete batches in its metadata log.
     pub(crate) fn died(&self, error: &str) {
         self.record_with_metadata(BrokerEvent::StorageFailed { error: error.into() });
     }
@@ -108,8 +109,9 @@ impl BrokerRecorder {
     }
 }
 
-/// True for the removal of records from a log. A broker reports several changes at once, so the removal may have preceded a stop
-/// that an earlier event triggered. A recovery shows which batches a log has, but not why others are gone.
+/// True if the event removes records from a log. Such an event is recorded even after a stop: a broker reports several
+/// changes at once, so the removal may precede a stop that an earlier event triggered. Recovery shows which batches
+/// remain, but not why others are gone.
 fn removes_records(event: &Event) -> bool {
     use LogChange::{Cleaned, Restarted, StartMoved, Truncated};
     matches!(
@@ -160,14 +162,14 @@ impl Observer for BrokerRecorder {
                 change: Decided { .. } | MarkerRefused { .. } | MarkerWritten { .. },
                 ..
             } => event,
-            // The calls of programs show the same.
+            // The programs' own events already show these.
             Event::Transaction { .. } => return,
             event => event,
         };
         self.record(event);
     }
 
-    /// Records decisions once: every broker reads every record, and the first one records it.
+    /// Records metadata changes once: every broker reads every record, and only the first reports it.
     fn observe_metadata(&self, offset: Offset, decisions: Vec<Event>) {
         if !self.has_stopped() && self.common.is_news(offset) {
             decisions.into_iter().for_each(|event| self.record(event));

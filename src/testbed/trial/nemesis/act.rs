@@ -1,4 +1,4 @@
-//! Implements the nemesis: it receives events, fires steps, and keeps the faults that must heal.
+//! The nemesis: receives events, fires steps, and schedules the healing of faults.
 
 use std::{sync::Arc, time::Duration};
 
@@ -23,17 +23,17 @@ pub(crate) struct Nemesis {
     progress: Arc<Progress>,
     placement: Placement,
     agenda: Lock<Agenda>,
-    /// Notifies that the earliest time in `agenda` may have changed.
+    /// Signals that the earliest time in `agenda` may have changed.
     changed: Notify,
     trial: NodeName,
     /// The options of a link without a fault.
     pub(super) healthy: LinkOptions,
 }
 
-/// The steps and cures that are still to come.
+/// The pending steps and heals.
 struct Agenda {
     board: Board,
-    /// Cures of faults with a duration, by the virtual time at which they are due.
+    /// The actions that heal faults with a duration, by the virtual time at which they are due.
     cures: SortedMap<Duration, Vec<(Action, EventId)>>,
     /// Machines that steps with an id acted on, for steps that refer to them.
     acted_on: SortedMap<String, Vec<NodeName>>,
@@ -77,7 +77,7 @@ impl Nemesis {
         Duration::from_nanos(self.machines.world.now().as_nanos())
     }
 
-    /// Fires timed steps and cures, and sleeps until the next of them; never returns.
+    /// Fires timed steps and heals as they become due; never returns.
     pub(crate) async fn keep_time(self: Arc<Self>) {
         loop {
             // Virtual time starts with the trial.
@@ -90,14 +90,15 @@ impl Nemesis {
         }
     }
 
-    /// Returns the next time at which a step or a cure is due.
+    /// Returns the next time at which a step or a heal is due.
     fn next_time(&self) -> Option<Duration> {
         let agenda = self.agenda.lock();
         let cure = agenda.cures.keys().next().copied();
         [agenda.board.next_time(), cure].into_iter().flatten().min()
     }
 
-    /// Carries out everything that is due now. Cures come first, so that a fault that begins as another ends lasts.
+    /// Executes everything that is due now. Heals come first, so that they do not undo a fault that starts at the same
+    /// time.
     fn act_on_time(&self) {
         let now = self.now();
         loop {
@@ -117,7 +118,7 @@ impl Nemesis {
     fn fire(&self, index: usize, cause: Option<EventId>) {
         let step = &self.plan.steps[index];
         let now = self.now();
-        // Roles become machines here, so that the cure acts on the same machines even if the roles have moved.
+        // Resolve roles to machines now, so that the heal affects the same machines even if the roles have moved.
         let actions = match targets::resolve(self, &step.action) {
             Ok(actions) => actions,
             Err(missed) => {
@@ -141,7 +142,7 @@ impl Nemesis {
         self.changed.notify_one();
     }
 
-    /// True if a fault of a link or a disk may still be in force.
+    /// True if a link or disk fault may still be active.
     pub(crate) fn has_open_faults(&self) -> bool {
         use Action::*;
         let is_endless = |action: &Action| {
@@ -163,14 +164,14 @@ impl Nemesis {
             || self.plan.steps.iter().any(|step| is_endless(&step.action))
     }
 
-    /// Stops firing steps, because the trial heals.
+    /// Stops firing steps, because the heal phase has begun.
     pub(crate) fn retire(&self) {
         let mut agenda = self.agenda.lock();
         agenda.board.close();
         agenda.cures.clear();
     }
 
-    /// Returns the machines that a reference means now; none if no machine has the role.
+    /// Resolves a reference to the machines that it currently denotes; empty if no machine has the role.
     pub(super) fn resolve(&self, node: &NodeRef) -> Vec<NodeName> {
         match node {
             NodeRef::Step(step) => {
@@ -184,12 +185,12 @@ impl Nemesis {
         }
     }
 
-    /// Calls `act` with each machine that plays the role now.
+    /// Calls `act` for each machine that currently has the role.
     fn on_each(&self, role: &NodeRef, act: impl Fn(&NodeName)) {
         self.resolve(role).iter().for_each(act);
     }
 
-    /// Closes a member, and starts it again with these settings.
+    /// Shuts a member down and restarts it with these settings.
     fn deploy(&self, member: &NodeName, settings: &ConfigMap, cause: Option<EventId>) {
         let (name, group) = self.plan.group_of(member).expect("the plan was checked");
         let control = self.actors.control(member);

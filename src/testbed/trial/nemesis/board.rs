@@ -1,4 +1,4 @@
-//! Keeps pending steps, and decides which of them an event makes due. It has no access to the world (sans-io).
+//! Tracks pending steps and decides which are due. It performs no I/O.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::watch::{Watch, name_of};
 pub(super) struct Board {
     /// Steps that wait for an event, in file order.
     watching: Vec<Watching>,
-    /// Steps that wait for another step, with their waits, by that step's id.
+    /// Steps that wait for another step, with their delays, by that step's id.
     following: SortedMap<String, Vec<(usize, Duration)>>,
     /// Steps that wait for a virtual time, counted from the trial's beginning.
     timed: Vec<(Duration, usize)>,
@@ -82,7 +82,7 @@ impl Board {
         due
     }
 
-    /// Records that a step fires at `now`, from which the steps that wait for it count.
+    /// Records that a step fired at `now`, which starts the delays of the steps that follow it.
     pub(super) fn fire(&mut self, step: usize, id: Option<&str>, now: Duration) {
         self.fired[step] = true;
         let Some(id) = id else { return };
@@ -120,7 +120,7 @@ impl Board {
         self.wanted = 0;
     }
 
-    /// True if every step that acts has fired, or never will. Narration need not fire.
+    /// True if every step with an action has fired or never will. Narration steps are ignored.
     pub(super) fn is_through(&self, steps: &[Step]) -> bool {
         (0..steps.len()).all(|index| {
             self.fired[index] || steps[index].is_narration() || self.is_hopeless(index, steps)
@@ -130,7 +130,7 @@ impl Board {
     /// True if the step, or one that it waits for, was due and could not act.
     fn is_hopeless(&self, index: usize, steps: &[Step]) -> bool {
         let mut index = index;
-        // Scenario files cannot have steps that wait in a circle, but other plans can.
+        // Scenario files cannot contain a cycle of steps, but other plans can.
         for _ in 0..steps.len() {
             if self.missed.contains_key(&index) {
                 return true;

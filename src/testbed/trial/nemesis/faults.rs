@@ -1,4 +1,4 @@
-//! Applies and cures faults on links, disks and clocks.
+//! Injects and heals faults on links and disks.
 
 use std::num::NonZeroU64;
 
@@ -13,7 +13,7 @@ use super::{Nemesis, targets::name};
 use crate::apache::overwrite;
 use crate::cluster::{StoredBatch, stored_batch};
 
-/// Bytes that a full disk still accepts: fewer than a batch has, so that the next one is written in part.
+/// The bytes that a full disk still accepts: less than one batch, so that the next append is partial.
 const LEFT_ON_A_FULL_DISK: u64 = 60;
 
 /// A fault of a link in one direction.
@@ -22,9 +22,9 @@ pub(super) enum LinkFault {
     Sever,
     Hold,
     Delay(Span),
-    /// Loses this share of the packets.
+    /// Drops packets with this probability.
     Lose(f64),
-    /// Carries so many bytes in a second.
+    /// Limits the bandwidth, in bytes per second.
     Throttle(u64),
     Reset,
     Forget,
@@ -67,7 +67,7 @@ pub(super) enum DiskFault {
 }
 
 impl DiskFault {
-    /// Returns its kind, and its words in the history.
+    /// Returns its kind and its description in the history.
     fn kind(self) -> (FaultKind, &'static str) {
         match self {
             DiskFault::Slow(_) => (FaultKind::SlowDisk, "slow disk"),
@@ -103,7 +103,7 @@ fn always(disk: &DiskControl, operation: Operation, effect: Effect) {
     });
 }
 
-/// An action while it is carried out.
+/// The execution of one action.
 pub(super) struct Strike<'a> {
     pub nemesis: &'a Nemesis,
     pub action: &'a Action,
@@ -120,7 +120,7 @@ impl Strike<'_> {
         self.nemesis.machines.record(node, self.cause, MachineEvent::Healed { what: what.into() });
     }
 
-    /// Applies the fault to each directed link, and records it at the machine that the link leaves.
+    /// Applies the fault to each directed link, and records it on the link's source machine.
     pub(crate) fn on_links(&self, links: &Links, fault: LinkFault) {
         let mut one = self.action.clone();
         for (from, to) in directed(self.nemesis, links) {
@@ -161,7 +161,7 @@ impl Strike<'_> {
         let Some(batch) = stored_batch(&disk, log, at) else { return };
         let StoredBatch { path, position, mut bytes, base, last } = batch;
         match damage {
-            // The highest bit of the last byte, with which the batch still has its length.
+            // Flip the top bit of the last byte, which leaves the batch's length intact.
             Damage::FlippedBit => *bytes.last_mut().expect("a batch has bytes") ^= 0x80,
             Damage::TornWrite => {
                 let half = bytes.len() / 2;
@@ -210,7 +210,7 @@ fn longer(latency: Latency, by: Span) -> Latency {
     }
 }
 
-/// Returns the directed pairs of links. Roles are already machines, and named links go one way.
+/// Returns the links as (source, destination) pairs. Roles are already resolved, and explicit links are unidirectional.
 fn directed(nemesis: &Nemesis, links: &Links) -> Vec<(NodeName, NodeName)> {
     let names = nemesis.machines.names();
     match links {

@@ -1,7 +1,7 @@
-//! Carries out a plan's steps when they are due: faults, cures, and actions of operators and applications.
+//! Executes a plan's steps when they are due: faults, heals, and actions of operators and applications.
 //!
-//! A step fires at the end of the event that made its condition true, before anything else happens. To allow this, the
-//! recorder calls the nemesis for each event. One task carries out the steps that wait for a time.
+//! A step fires immediately after the event that satisfies its trigger, before anything else happens, because the
+//! recorder calls the nemesis synchronously. One task executes the timed steps.
 
 mod act;
 mod board;

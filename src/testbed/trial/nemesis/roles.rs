@@ -1,5 +1,4 @@
-//! Finds the machines that have a role now: leader, follower, ISR, group coordinator, active
-//! controller.
+//! Resolves a role to the machines that currently have it: leader, follower, ISR, coordinator or active controller.
 
 use retrial_history::{History, NodeName, ProgramEvent};
 use retrial_model::{TRANSACTIONS_TOPIC, Timelines};
@@ -8,8 +7,8 @@ use retrial_types::{TopicPartition, partition_of_key};
 
 use crate::cluster::Placement;
 
-/// Returns the machines that have a role, or none, for example before the first member joins a group. Several machines
-/// come in the order of replicas, an ISR's leader first. Before a partition exists, its roles follow from the plan.
+/// Returns the machines that have a role. There may be none, for example before a group's first member joins. Machines
+/// are in replica order, with an ISR's leader first. Until a partition exists, its roles come from the plan.
 pub(super) fn resolve(
     node: &NodeRef,
     placement: &Placement,
@@ -74,7 +73,7 @@ impl Roles<'_> {
     }
 }
 
-/// Returns the partition of `__transaction_state` that has the client's `transactional.id`
+/// Returns the partition of `__transaction_state` that owns the client's `transactional.id`
 /// (`TransactionStateManager.partitionFor`).
 fn transactions_of(
     client: &str,

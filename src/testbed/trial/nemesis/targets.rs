@@ -1,8 +1,8 @@
-//! Replaces the roles in an action by the machines that have them now.
+//! Replaces the roles in an action with the machines that currently have them.
 //!
-//! A fault must end on the machine where it began, although the role may have moved by then. A step is missed if no
-//! machine has its role, so that no file seems to show a fault that never happened. It is also missed if it wipes the
-//! disk of a machine that is up, or damages a record that the machine does not have.
+//! A fault must be healed on the machine where it was injected, even if the role has moved since. A step is *missed* if
+//! no machine has its role, so that a scenario cannot appear to test a fault that never happened. It is also missed if
+//! it would wipe the disk of a running machine, or corrupt a record that the machine does not have.
 
 use std::fmt;
 
@@ -21,7 +21,7 @@ pub(super) enum Missed {
     NoLinks,
     /// The machine is up; a disk is wiped only while its machine is down.
     Up(NodeName),
-    /// The machine has no such record, which is to be damaged.
+    /// The machine does not have the record that is to be corrupted.
     NoRecord(NodeName),
 }
 
@@ -44,8 +44,7 @@ fn machine(action: &mut Action) -> Option<&mut NodeRef> {
     }
 }
 
-/// Returns the action once for each machine, or on links between named machines. Fails if no machine has one of its
-/// roles.
+/// Returns one copy of the action per machine, or a single action on explicit links. Fails if the step is missed.
 pub(super) fn resolve(nemesis: &Nemesis, action: &Action) -> Result<Vec<Action>, Missed> {
     let mut action = action.clone();
     if let Some(role) = machine(&mut action).cloned() {
@@ -81,7 +80,7 @@ fn played(nemesis: &Nemesis, role: &NodeRef) -> Result<Vec<NodeName>, Missed> {
     if machines.is_empty() { Err(Missed::Unplayed(role.clone())) } else { Ok(machines) }
 }
 
-/// Returns the machines that an action without roles acts on; for links, the machines that they leave.
+/// Returns the machines that a resolved action affects; for links, their source machines.
 pub(super) fn machines(action: &Action) -> Vec<NodeName> {
     let mut action = action.clone();
     let nodes: Vec<&NodeRef> = match action.target() {

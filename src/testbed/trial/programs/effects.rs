@@ -1,4 +1,4 @@
-//! Records the effects of a group's program. `retrial_effects` decides which records they name.
+//! Records the effects of a group's program. `retrial_effects` attributes them to records.
 
 use retrial_effects::{Process, Tracker};
 use retrial_env::Lock;
@@ -14,10 +14,10 @@ pub(super) struct Effects {
 }
 
 impl Effects {
-    /// Returns `None` if the scenario gives the group no effect.
+    /// Returns `None` if the scenario declares no effect for the group.
     ///
     /// # Errors
-    /// Says what is wrong with a pattern.
+    /// Returns a message if a pattern is invalid.
     pub fn new(
         plan: &Plan,
         group: &GroupPlan,
@@ -30,13 +30,13 @@ impl Effects {
         Ok(Some(Effects { tracker: Lock::new(tracker), machines: machines.clone() }))
     }
 
-    /// Returns the events that an act of a process means.
+    /// Runs `act` on the tracker and returns its events.
     pub fn track(&self, act: impl FnOnce(&mut Tracker) -> Vec<ProgramEvent>) -> Vec<ProgramEvent> {
         act(&mut self.tracker.lock())
     }
 
-    /// Records such events, and returns the last. They count even if a step kills the process on one of them: the line, the
-    /// record or the call has left it.
+    /// Records these events and returns the last. All are recorded even if one triggers a step that kills the process,
+    /// because the line, record or call has already left it.
     pub fn record(
         &self,
         by: &Process,
@@ -54,7 +54,7 @@ impl Effects {
         last
     }
 
-    /// Records the doubts that show only at the end of the trial.
+    /// Records the uncertainties that can be detected only at the end of the trial.
     pub fn finish(&self) {
         let doubts = self.tracker.lock().finish();
         for (machine, doubt) in doubts {

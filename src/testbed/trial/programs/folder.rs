@@ -1,4 +1,4 @@
-//! The folders of real programs: one for each machine of each trial, with the files beside the scenario.
+//! The working directories of real programs: one per machine and trial, populated from the scenario's directory.
 #![allow(clippy::disallowed_methods, reason = "a real program has real files")]
 
 use std::{
@@ -11,34 +11,34 @@ use std::{
 
 use retrial_plan::Plan;
 
-/// Where all trials have their folders. The same trial always has the same one, because a program may look at its path.
+/// The parent of all trial directories. A given trial always gets the same path, because programs can observe it.
 const ALL: &str = "/tmp/retrial-trials";
 
-/// Everybody may make a folder there, and remove only his own.
+/// World-writable with the sticky bit, like `/tmp`.
 const FOR_ALL: u32 = 0o1777;
 
-/// Larger files are not copied, and a program can only read them.
+/// Larger files are linked instead of copied, and are therefore read-only.
 const LARGEST_COPY: u64 = 16 << 20;
 
-/// The folders of one trial. Dropping it removes them.
+/// The directories of one trial, which are removed on drop.
 #[derive(Debug)]
 pub struct Folders {
     trial: PathBuf,
-    /// Keeps another process with the same trial waiting.
+    /// Excludes other processes that run the same trial.
     _lock: fs::File,
 }
 
 impl Folders {
-    /// Makes the place of a trial. Waits while another process runs the same one.
+    /// Creates a trial's directory. Blocks while another process is running the same trial.
     pub fn new(plan: &Plan, seed: u64) -> io::Result<Self> {
-        // Variants and changed settings are other trials, which may run at the same time.
+        // Variants and overridden settings are different trials, which may run concurrently.
         let anywhere = Plan { folder: String::new(), ..plan.clone() };
         let mut content = DefaultHasher::new();
         format!("{anywhere:?}").hash(&mut content);
         let name = format!("{}-{:016x}-{seed}", plan.name, content.finish());
         let trial = Path::new(ALL).join(name);
         fs::create_dir_all(ALL)?;
-        // Other users have trials, too. Only the owner can do this.
+        // Let other users run trials too. This fails harmlessly unless we own the directory.
         let _ = fs::set_permissions(ALL, Permissions::from_mode(FOR_ALL));
         let lock = lock(&lock_of(&trial))?;
         if trial.exists() {
@@ -48,8 +48,8 @@ impl Folders {
         Ok(Folders { trial, _lock: lock })
     }
 
-    /// Makes the folder of a machine, with copies of the files beside the scenario, and links to its folders. A later start
-    /// of the machine finds it as it was.
+    /// Creates a machine's directory, with copies of the files in the scenario's directory and links to its
+    /// subdirectories. It persists across restarts of the machine.
     pub fn of_machine(&self, machine: &str, beside: &Path) -> io::Result<PathBuf> {
         let folder = self.trial.join(machine.replace('/', "-"));
         if folder.exists() {
@@ -72,7 +72,7 @@ impl Folders {
 }
 
 impl Folders {
-    /// Makes the folder of a broker or controller, which is empty at first.
+    /// Creates the initially empty directory of a broker or controller.
     pub fn of_node(&self, node: &str) -> io::Result<PathBuf> {
         let folder = self.trial.join(node);
         fs::create_dir_all(&folder)?;
@@ -80,7 +80,8 @@ impl Folders {
     }
 }
 
-/// Locks a file. The one who had it before may have removed it, and then it keeps nobody else away.
+/// Locks a file. Retries if the previous holder unlinked it, since a lock on an unlinked file excludes no other
+/// process.
 fn lock(path: &Path) -> io::Result<fs::File> {
     loop {
         let file = fs::File::create(path)?;
@@ -92,7 +93,7 @@ fn lock(path: &Path) -> io::Result<fs::File> {
     }
 }
 
-/// Returns the file that stands for a trial's folder while somebody uses it.
+/// Returns the path of the lock file for a trial's directory.
 fn lock_of(trial: &Path) -> PathBuf {
     let mut name = trial.as_os_str().to_owned();
     name.push(".lock");
@@ -101,7 +102,7 @@ fn lock_of(trial: &Path) -> PathBuf {
 
 impl Drop for Folders {
     fn drop(&mut self) {
-        // A folder that cannot be removed now is removed before the next such trial.
+        // If removal fails, the next run of the same trial removes the directory.
         let _ = fs::remove_dir_all(&self.trial);
         let _ = fs::remove_file(lock_of(&self.trial));
     }

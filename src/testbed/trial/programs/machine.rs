@@ -42,17 +42,17 @@ const PASSED_ON: [&str; 9] = [
     "DOTNET_ROOT",
 ];
 
-/// A program that fails so often in turn before its first connection cannot start. From then on each restart takes twice as
-/// long as the last, up to this time, because each start costs real time.
+/// A program that fails this many times in a row without connecting is in a crash loop. Its restart delay then doubles
+/// each time, up to the maximum below, because every start costs real time.
 const FALSE_STARTS: u32 = 3;
 const SLOWEST_RESTART: Duration = Duration::from_secs(30);
 
-/// The program of one machine, as the plan has it.
+/// The real program of one machine, as the plan specifies it.
 struct Real {
     node: NodeName,
     command: Command,
     environment: Vec<(OsString, OsString)>,
-    /// The group whose records it works on; `None` for a producer.
+    /// The group whose records it processes; `None` for a producer.
     group: Option<Arc<str>>,
     effects: Option<Arc<Effects>>,
     has_unique_records: bool,
@@ -62,7 +62,7 @@ struct Real {
     brokers: Vec<Address>,
     services: Vec<NodeName>,
     in_real_time: bool,
-    /// Further names of brokers and services.
+    /// Address aliases of brokers and services.
     aliases: Vec<(Address, Address)>,
     beside: PathBuf,
     folders: Arc<Folders>,
@@ -72,10 +72,11 @@ struct Real {
     machines: Machines,
 }
 
-/// Puts every real program of the plan on its machine, not started yet. Returns the records that they will write.
+/// Installs every real program of the plan on its machine, without starting it. Returns their shared registry of
+/// records.
 ///
 /// # Errors
-/// Says which pattern cannot be read, or what the agent for thread switches lacks.
+/// Fails if an effect pattern is invalid, or if the thread-switching agent cannot be built.
 pub fn add_programs(
     plan: &Plan,
     folders: Option<&Arc<Folders>>,
@@ -131,7 +132,7 @@ pub fn add_programs(
     Ok(written)
 }
 
-/// Returns the further names of brokers and the addresses of real servers, with the machine that each means.
+/// Returns the aliases of brokers and the addresses of real servers, each with the simulated address that it maps to.
 fn aliases(plan: &Plan, brokers: &[Address]) -> Vec<(Address, Address)> {
     let names = plan.cluster.names.iter().filter_map(|name| {
         let (host, port) = name.rsplit_once(':').unwrap_or((name, "9092"));
@@ -144,7 +145,7 @@ fn aliases(plan: &Plan, brokers: &[Address]) -> Vec<(Address, Address)> {
     names.zip(brokers.iter().cycle().cloned()).chain(servers).collect()
 }
 
-/// Returns the environment of a program. What is not in it cannot differ between computers.
+/// Returns a program's environment. It is built from scratch so that it is the same on every host.
 fn variables(
     node: &str,
     index: usize,
@@ -156,11 +157,11 @@ fn variables(
         ("KAFKA_BOOTSTRAP_SERVERS", servers.join(",")),
         ("LANG", "C.UTF-8".to_owned()),
         ("TZ", "UTC".to_owned()),
-        // Lines show what a program has done, so they must not wait in a buffer.
+        // Printed lines may be effects, so they must not be held in a buffer.
         ("PYTHONUNBUFFERED", "1".to_owned()),
-        // A trial must not find what an earlier one has left.
+        // A trial must not see bytecode cached by an earlier one.
         ("PYTHONDONTWRITEBYTECODE", "1".to_owned()),
-        // Go's scheduler interrupts itself by real time otherwise.
+        // Otherwise Go's scheduler preempts goroutines based on real time.
         ("GODEBUG", "asyncpreemptoff=1".to_owned()),
     ];
     let mut all: Vec<(OsString, OsString)> =
@@ -174,7 +175,7 @@ fn variables(
     all
 }
 
-/// Adds the variables that name folders of this computer, unless the plan gives them.
+/// Adds the variables that hold host paths, unless the plan sets them.
 #[allow(clippy::disallowed_methods, reason = "the way to the program's interpreter")]
 fn add_paths(program: &mut retrial_kernel::Program) {
     let passed_on = PASSED_ON.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
@@ -267,7 +268,7 @@ impl Real {
         self.machines.record_of_program(&self.node, cause, kind)
     }
 
-    /// Says when the program starts again after a failure, if the plan wants that.
+    /// Sets the delay before the program restarts after a failure, if the plan enables restarts.
     fn plan_restart(&self) {
         let Some(Span(time)) = self.restart_after else { return };
         let mut failures = self.failures.lock();
@@ -277,7 +278,7 @@ impl Real {
         self.machines.restart_after(&self.node, time.max(slower));
     }
 
-    /// Records how the program ended, and what it said last of its errors.
+    /// Records how the program ended, with the tail of its stderr.
     fn ended(&self, ending: &Ending, said: &str) -> Exit {
         let failed = match ending {
             Ending::Asked | Ending::Exited(0) => None,
@@ -307,7 +308,7 @@ impl Real {
     }
 }
 
-/// The watches of all programs, for services that know which machine calls them.
+/// The observers of all programs, through which a service reports the calls of a machine.
 #[derive(Clone, Default)]
 pub struct Watches(Arc<Lock<SortedMap<NodeName, Vec<Arc<Watch>>>>>);
 
@@ -317,12 +318,12 @@ impl Watches {
         all.entry(node.clone()).or_default().push(watch);
     }
 
-    /// Returns the watch of a machine's latest process.
+    /// Returns the observer of a machine's latest process.
     pub fn of(&self, machine: &str) -> Option<Arc<Watch>> {
         self.0.lock().get(machine)?.last().cloned()
     }
 
-    /// Records what is uncertain about the effects, now that the trial is over.
+    /// Records the remaining uncertainties about effects, at the end of the trial.
     pub fn finish(&self) {
         let all: Vec<Arc<Watch>> = self.0.lock().values().flatten().cloned().collect();
         let mut groups = SortedMap::new();
@@ -336,32 +337,32 @@ impl Watches {
         groups.values().for_each(|effects| effects.finish());
     }
 
-    /// Forgets all programs, which hold the trial in memory.
+    /// Drops all observers, whose reference cycles would otherwise leak the trial.
     pub fn clear(&self) {
         self.0.lock().clear();
     }
 }
 
-/// Watches one start of a program.
+/// Observes one run of a program.
 pub struct Watch {
     real: Arc<Real>,
     start: u32,
     streams: Lock<Streams>,
 }
 
-/// The output and the connections of a program, as far as they were read.
+/// The decoding state of a program's output and connections.
 struct Streams {
     wire: Wire,
     writers: Writers,
     complaints: Complaints,
-    /// The connections to services, by their numbers.
+    /// The connections to services, by connection id.
     calls: SortedMap<u64, Call>,
 }
 
 /// A connection to a service.
 struct Call {
     service: NodeName,
-    /// True from the first byte of a call to the first byte of its answer.
+    /// True from the first byte of a request until the first byte of its response.
     waits: bool,
 }
 
@@ -370,12 +371,12 @@ impl Watch {
         self.streams.lock()
     }
 
-    /// Notes that a service does its work for a call. Returns the last event of the effects that this is.
+    /// Reports that a service has executed a call. Returns the last of the resulting effect events, if any.
     pub fn called(&self, request: Request<'_>) -> Option<EventId> {
         self.track(None, |tracker, by| tracker.called(by, request))
     }
 
-    /// Notes that the program learns that a service has rejected its call with this status.
+    /// Reports that the program has received a rejection of its call with this HTTP status.
     pub fn rejected(&self, request: Request<'_>, status: u16) {
         if self.is_alive() {
             self.track(None, |tracker, by| tracker.rejected(by, request, status));
@@ -403,7 +404,7 @@ impl Watch {
         }
     }
 
-    /// Passes an act of the program on to its group's effects, and records what follows from it.
+    /// Passes an action of the program to its group's effect tracker, and records the resulting events.
     fn track(
         &self,
         cause: Option<EventId>,
@@ -428,7 +429,7 @@ impl Watch {
     }
 
     fn finish(&self, ending: &Ending) {
-        // A kill may cut a line short, so that it names another record. `Watches::finish` deals with those.
+        // A kill may truncate a line so that it identifies the wrong record. `Watches::finish` handles those lines.
         if matches!(ending, Ending::Asked | Ending::Exited(_)) {
             let rests = self.streams().writers.rests();
             rests.iter().for_each(|(output, line)| self.line(*output, line));
@@ -486,7 +487,7 @@ impl Observer for Watch {
     fn received(&self, connection: u64, bytes: &[u8]) {
         let mut streams = self.streams();
         if let Some(call) = streams.calls.get_mut(&connection) {
-            // Without bytes it is the end of the connection.
+            // An empty read means that the peer closed the connection.
             let unanswered = (call.waits && bytes.is_empty()).then(|| call.service.clone());
             call.waits = false;
             drop(streams);

@@ -1,7 +1,7 @@
 //! Real programs on the machines of a trial, in place of simulated clients.
 //!
-//! `process/kernel` runs a program in the trial's time. What it says to brokers becomes the events of a client (`wire`),
-//! and what it prints shows what it has done (`effects`).
+//! `retrial_kernel` runs a program in virtual time. `retrial_wire` turns its Kafka traffic into client events, and
+//! `retrial_effects` infers from its output which records it has processed.
 
 mod effects;
 mod folder;

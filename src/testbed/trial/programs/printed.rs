@@ -1,4 +1,4 @@
-//! Cuts a program's output into lines, and keeps the last ones that say why it failed.
+//! Splits a program's output into lines, and keeps the tail of stderr to explain a failure.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -12,7 +12,7 @@ use super::java::is_echo_of_options;
 /// The most characters of a line that the history and messages keep. Effects are read from the whole line.
 const LONGEST: usize = 2_000;
 
-/// Returns as much of a line as is kept.
+/// Truncates a line to [`LONGEST`] characters.
 pub fn shortened(line: &str) -> &str {
     line.char_indices().nth(LONGEST).map_or(line, |(end, _)| &line[..end])
 }
@@ -28,7 +28,7 @@ pub struct Writers(BTreeMap<(Stream, Option<i32>), Lines>);
 type Stream = (i32, bool);
 
 impl Writers {
-    /// Takes the bytes of one write, and returns the lines that end in them.
+    /// Adds the bytes of one write, and returns the lines that they complete.
     pub fn add(&mut self, by: Writer, output: Output, bytes: &[u8]) -> Vec<String> {
         let stream = (by.process, output == Output::Error);
         let begun =
@@ -42,7 +42,7 @@ impl Writers {
         lines
     }
 
-    /// Returns the lines that have no end.
+    /// Removes and returns the unterminated lines.
     pub fn rests(&mut self) -> Vec<(Output, String)> {
         let rests = std::mem::take(&mut self.0).into_iter().filter_map(
             |(((_, is_error), _), mut begun)| {
@@ -53,12 +53,12 @@ impl Writers {
     }
 }
 
-/// The beginning of a line whose end was not printed yet.
+/// A buffer for an incomplete line.
 #[derive(Debug, Default)]
 pub struct Lines(Vec<u8>);
 
 impl Lines {
-    /// Takes bytes, and returns the lines that end in them.
+    /// Adds bytes, and returns the lines that they complete.
     pub fn add(&mut self, bytes: &[u8]) -> Vec<String> {
         let mut lines = Vec::new();
         for byte in bytes {
@@ -70,7 +70,7 @@ impl Lines {
         lines
     }
 
-    /// Returns a last line without an end.
+    /// Removes and returns the buffered line, unless it is empty or a JVM's echo of its options.
     fn rest(&mut self) -> Option<String> {
         let line = std::mem::take(&mut self.0);
         let line = String::from_utf8_lossy(&line).trim_end().to_owned();
@@ -78,15 +78,15 @@ impl Lines {
     }
 }
 
-/// The number of complaints that are kept.
+/// The number of stderr lines that are kept.
 const MOST_COMPLAINTS: usize = 3;
 
-/// The last lines on standard error that say something. Indented ones are places in the code. A line that ends with a colon
-/// only announces the next one.
+/// The last informative lines of stderr. Indented lines are stack frames and are skipped. A line that ends with a colon
+/// only introduces the next one, and is dropped when that arrives.
 #[derive(Debug, Default)]
 pub struct Complaints {
     last: VecDeque<String>,
-    /// True from the first line of a Go program's stacks on, which come last.
+    /// True once a Go program has started printing goroutine stacks, which come last.
     shows_stacks: bool,
 }
 

@@ -1,7 +1,7 @@
 //! Observes what a real program waits for and which addresses it fails to reach.
 //!
-//! None of this is in the history. The runner uses it to decide whether a program may still act, and whether it is set up
-//! wrongly.
+//! None of this is in the history. The runner uses it to decide whether a program may still act, and whether it is
+//! misconfigured.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -13,7 +13,7 @@ use retrial_sim::World;
 /// The first bytes of a TLS handshake: its record type and major version (RFC 8446, 5.1).
 const TLS_HANDSHAKE: [u8; 2] = [0x16, 0x03];
 
-/// A longer timeout stands for "forever".
+/// A longer timeout is treated as infinite.
 const LONGEST_TIMER: Duration = Duration::from_secs(23 * 3600);
 
 /// The time that a new thread takes to reach its first wait.
@@ -38,7 +38,7 @@ pub struct Probe {
     /// The number of connections to brokers that it closed after a response.
     pub closed: usize,
     pub unreachable: Vec<Target>,
-    /// The timed waits of its threads, when all of them last waited.
+    /// The timed waits of its threads, as of the last time that all were blocked.
     pub timers: Vec<TimedWait>,
     connections: BTreeMap<u64, Connection>,
 }
@@ -56,7 +56,7 @@ pub struct Target {
 pub struct TimedWait {
     pub began: Instant,
     pub due: Instant,
-    /// True if it waits only for the time to pass.
+    /// True for a plain sleep, which no other thread can end.
     pub is_sleep: bool,
     /// True if the thread has waited since its start, as that of a one-shot timer does.
     pub has_own_thread: bool,
@@ -71,7 +71,7 @@ struct Connection {
 }
 
 impl Probes {
-    /// Returns an observer for a new process of the machine, which passes everything on to `inner`.
+    /// Returns an observer for a new process of the machine, which forwards everything to `inner`.
     pub fn attach(
         &self,
         node: &NodeName,
@@ -138,7 +138,7 @@ impl Observer for Probing {
             if self.brokers.contains(to) {
                 probe.has_found_broker = true;
             } else if to.host == "localhost" || self.brokers.iter().any(|it| it.host == to.host) {
-                // The first bytes show that something listens there.
+                // Presumed unreachable until the program manages to send on the connection.
                 probe.add_unreachable(&to.host, Some(to.port), now);
             }
             let opened = Connection {

@@ -1,7 +1,6 @@
-//! Gives real clients the addresses at which they find the brokers.
+//! Rewrites broker addresses in responses to real clients.
 //!
-//! Brokers name each other by their machines. A real client knows only ports of its own computer, so the answers that name
-//! brokers are written again.
+//! Brokers advertise the names of their simulated machines, but a real client can reach only ports on the host.
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::{
@@ -19,10 +18,10 @@ use retrial_protocol::{
 /// The address at which real clients find brokers.
 const HERE: &str = "127.0.0.1";
 
-/// The port that stands for each broker's machine.
+/// The host port that proxies each broker's machine.
 pub(super) type Ports = Vec<(String, u16)>;
 
-/// Replaces a broker's address by that of its port on this computer.
+/// Replaces a broker's address with that of its proxy port.
 fn replace(host: &mut StrBytes, port: &mut i32, ports: &Ports) {
     if let Some((_, here)) = ports.iter().find(|(name, _)| name.as_str() == host.as_str()) {
         *host = StrBytes::from_static_str(HERE);
@@ -30,7 +29,7 @@ fn replace(host: &mut StrBytes, port: &mut i32, ports: &Ports) {
     }
 }
 
-/// Returns an answer with addresses of this computer, with its length. `None` if it names no broker.
+/// Returns the response with rewritten addresses and a length prefix; `None` if its API contains no broker addresses.
 pub(super) fn translate(
     frame: &Bytes,
     key: i16,

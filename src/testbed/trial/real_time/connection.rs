@@ -1,4 +1,4 @@
-//! One connection of a real process, which goes on in the simulated world.
+//! Proxies one connection of a real process into the simulated network.
 
 use std::{
     collections::VecDeque,
@@ -19,7 +19,7 @@ use super::addresses::{Ports, translate};
 /// The most bytes of one read.
 const READ: usize = 64 << 10;
 
-/// The most bytes that wait in one direction.
+/// The most bytes buffered in one direction.
 const MOST: usize = 4 << 20;
 
 /// Both ends of a connection, and the bytes between them.
@@ -29,22 +29,22 @@ pub(super) struct Connection {
     world: Stream,
     to_world: VecDeque<u8>,
     to_process: VecDeque<u8>,
-    /// Translates the addresses in Kafka's answers; `None` for other protocols.
+    /// Rewrites the addresses in Kafka responses; `None` for other protocols.
     kafka: Option<Kafka>,
     process_ended: bool,
     world_ended: bool,
 }
 
-/// The requests without an answer, and the parts of messages that are not whole yet.
+/// The requests in flight, and the incomplete frames in each direction.
 #[derive(Default)]
 struct Kafka {
     requests: BytesMut,
     answers: BytesMut,
-    /// Key and version by correlation id.
+    /// API key and version, by correlation id.
     waiting: HashMap<i32, (i16, i16)>,
 }
 
-/// The bytes that moved in one turn.
+/// The bytes transferred in one poll.
 #[derive(Default)]
 pub(super) struct Moved {
     pub sent: Vec<u8>,
@@ -67,13 +67,13 @@ impl Connection {
         })
     }
 
-    /// Gives the world these bytes, which the process has sent before.
+    /// Queues bytes that were read from the process before the connection was established.
     pub fn begin(&mut self, bytes: &[u8]) {
         self.to_world.extend(bytes);
     }
 
-    /// Moves bytes in both directions as far as it goes now, and adds them to `moved`. Returns an error when the connection
-    /// is over.
+    /// Transfers bytes in both directions without blocking, and adds them to `moved`. Returns an error once the
+    /// connection has closed.
     pub fn go_on(
         &mut self,
         context: &mut Context<'_>,
@@ -150,7 +150,7 @@ impl Connection {
 }
 
 impl Kafka {
-    /// Notes what the requests in these bytes ask for.
+    /// Records the API key and version of each request in these bytes.
     fn learn(&mut self, sent: &[u8]) {
         self.requests.extend_from_slice(sent);
         while let Some(mut frame) = take_frame(&mut self.requests) {
@@ -160,7 +160,7 @@ impl Kafka {
         }
     }
 
-    /// Returns the whole answers in these bytes, with addresses of this computer.
+    /// Returns the complete responses in these bytes, with rewritten addresses.
     fn translate(&mut self, received: &[u8], ports: &Ports) -> BytesMut {
         self.answers.extend_from_slice(received);
         let mut translated = BytesMut::new();

@@ -1,6 +1,7 @@
 //! A program in a container: `program = ["docker", "run", "billing:latest"]`.
 //!
-//! The process that Retrial starts only shows the container's output. So faults go to the container itself, by its name.
+//! The process that Retrial starts only relays the container's output, so faults are applied to the container itself,
+//! by name.
 
 use std::{
     ffi::OsString,
@@ -9,10 +10,10 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
-/// These tools have the same commands.
+/// These tools share one command-line interface.
 const TOOLS: [&str; 3] = ["docker", "podman", "nerdctl"];
 
-/// Counts the containers of this process, so that each has a name of its own.
+/// Numbers this process's containers, so that their names are unique.
 static COUNT: AtomicU64 = AtomicU64::new(0);
 
 /// True if this command starts a container.
@@ -33,7 +34,7 @@ impl Container {
         Container { tool: tool.to_string_lossy().into_owned(), name }
     }
 
-    /// Returns the command that runs it with these variables. It shares this computer's network, where the brokers are.
+    /// Returns the command that runs it with this environment. It uses the host network, where the brokers' ports are.
     pub fn run(&self, arguments: &[String], environment: &[(OsString, OsString)]) -> Command {
         let mut command = Command::new(&self.tool);
         command.args(["run", "--rm", "--network", "host", "--name", &self.name]);
@@ -49,7 +50,7 @@ impl Container {
         [&self.tool, "rm", "--force", &self.name].map(str::to_owned).into()
     }
 
-    /// Gives it an order, such as `pause`. False if it does not run, or not yet.
+    /// Runs a subcommand such as `pause` on it. False if that fails, for example because it is not running yet.
     pub fn order(&self, words: &[&str]) -> bool {
         let mut command = Command::new(&self.tool);
         command.args(words).arg(&self.name).stdout(Stdio::null()).stderr(Stdio::null());

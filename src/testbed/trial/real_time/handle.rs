@@ -1,10 +1,10 @@
-//! Lets faults reach an ordinary process or a container, which the time of the world does not stop.
+//! Applies faults to a real process or container, which pausing its simulated machine does not stop.
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
 use super::container::Container;
 
-/// A program that runs in real time. One that has ended ignores everything.
+/// A handle to a program that runs in real time. Its methods do nothing once the program has exited.
 #[derive(Clone)]
 pub struct Handle {
     pub(super) group: u32,
@@ -27,7 +27,7 @@ impl Handle {
         self.tell(&["kill", "--signal", "TERM"], Signal::TERM);
     }
 
-    /// Gives the container an order. Without one that runs, the processes get a signal.
+    /// Runs a subcommand on the container. If there is no running container, signals the process group instead.
     fn tell(&self, order: &[&str], signal: Signal) {
         if !self.container.as_ref().is_some_and(|container| container.order(order)) {
             self.signal(signal);

@@ -1,8 +1,8 @@
-//! A trial in real time: virtual time waits for the clock on the wall, and programs are ordinary processes.
+//! Real-time mode: virtual time is paced by the wall clock, and programs are ordinary processes.
 //!
-//! Containers, and programs that the simulated kernel cannot run, are tried this way. The cluster stays the simulated one,
-//! with its disks and links, so all faults and steps work. A program finds it on ports of the loopback address. Nothing can
-//! be repeated exactly, because the processes run as the system lets them.
+//! It is for containers and for programs that the simulated kernel cannot run. The cluster is still simulated, with its
+//! disks and links, so all faults and steps work. Programs reach it through loopback ports. Runs are not reproducible,
+//! because the host schedules the processes.
 
 mod addresses;
 mod connection;

@@ -6,10 +6,10 @@ use retrial_env::WallTime;
 use retrial_sim::World;
 use rustix::time::{ClockId, Timespec, clock_gettime};
 
-/// How often both clocks are compared. A message to or from a real process waits so long, too.
+/// How often the two clocks are compared. A message to or from a real process may be delayed by this much.
 pub const TICK: Duration = Duration::from_millis(1);
 
-/// Lets each tick of the world take as long as it says; never returns.
+/// Slows the simulation down to real time; never returns.
 pub async fn keep_pace(world: World) {
     let began = real_time(ClockId::Monotonic);
     loop {
@@ -21,12 +21,12 @@ pub async fn keep_pace(world: World) {
     }
 }
 
-/// Returns the date and time of this computer.
+/// Returns the host's wall-clock time.
 pub fn wall_time() -> WallTime {
     WallTime(real_time(ClockId::Realtime).as_millis() as i64)
 }
 
-/// Returns the time on a real clock. The one of `std` shows virtual time within a world.
+/// Reads a real clock. Inside a simulation, the clocks of `std` return virtual time.
 fn real_time(clock: ClockId) -> Duration {
     let Timespec { tv_sec, tv_nsec } = clock_gettime(clock);
     Duration::new(tv_sec.unsigned_abs(), u32::try_from(tv_nsec).unwrap_or(0))

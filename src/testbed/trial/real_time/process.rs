@@ -24,16 +24,16 @@ use super::{
     pace::TICK,
 };
 
-/// The port at which HTTP services are found, as a proxy.
+/// The default port of an HTTP service.
 const HTTP: u16 = 80;
 
-/// The variable from which every JVM takes further options.
+/// The variable from which every JVM reads additional options.
 const JAVA_OPTIONS: &str = "JAVA_TOOL_OPTIONS";
 
-/// How long a caller of the proxy may take to say which service it wants.
+/// How long a client of the proxy may take to send its request line.
 const FIRST_LINE: Duration = Duration::from_secs(1);
 
-/// The most bytes of output that are read in one turn.
+/// The most bytes of output that are read per poll.
 const OUTPUT_AT_ONCE: usize = 64 << 10;
 
 struct Process<'a> {
@@ -46,9 +46,9 @@ struct Process<'a> {
     /// A port for each broker, and the broker's own address.
     listeners: Vec<(TcpListener, Address)>,
     ports: Ports,
-    /// Where programs ask for HTTP services by name (`http_proxy`).
+    /// The HTTP proxy through which programs reach services by name (`http_proxy`).
     proxy: TcpListener,
-    /// Connections that the world has not accepted yet.
+    /// Connections that are still being established in the simulated network.
     waiting: Vec<Waiting>,
     connections: Vec<Connection>,
     count: u64,
@@ -65,8 +65,8 @@ struct Waiting {
     to: Address,
 }
 
-/// Runs a program as an ordinary process until it ends. Dropping the future kills it, and all that it has started.
-/// `started` gets the handle for faults.
+/// Runs a program as an ordinary process until it exits. Dropping the future kills its process group. `started`
+/// receives the handle through which faults are applied.
 pub async fn run(
     env: &Env,
     program: &Program,
@@ -98,7 +98,7 @@ fn listen() -> io::Result<TcpListener> {
     Ok(listener)
 }
 
-/// Tells a program at which port it finds HTTP services. A JVM does not read the usual variable.
+/// Points a program at the HTTP proxy. A JVM ignores `http_proxy`, so it gets system properties.
 fn add_proxy(environment: &mut Vec<(OsString, OsString)>, port: u16) {
     let given = environment.iter().find(|(name, _)| name == JAVA_OPTIONS);
     let mut options = given.map(|(_, options)| options.clone()).unwrap_or_default();
@@ -107,7 +107,7 @@ fn add_proxy(environment: &mut Vec<(OsString, OsString)>, port: u16) {
     environment.push(("http_proxy".into(), format!("http://127.0.0.1:{port}").into()));
 }
 
-/// Of two variables with one name, the later counts.
+/// Builds the command. If a variable occurs twice, the later value wins.
 fn command(
     program: &Program,
     container: Option<&Container>,
@@ -176,7 +176,7 @@ impl<'a> Process<'a> {
         })
     }
 
-    /// Does what can be done now. Returns how the process ended, once it has.
+    /// Makes progress without blocking. Returns how the process ended, once it has.
     fn go_on(&mut self, context: &mut Context<'_>) -> io::Result<Option<Ending>> {
         if let Some(farewell) = &mut self.farewell
             && farewell.as_mut().poll(context).is_ready()
@@ -185,7 +185,7 @@ impl<'a> Process<'a> {
             self.was_asked = true;
             self.handle.ask_to_end();
         }
-        // Its last lines count, even if it has ended since.
+        // Check for exit before reading, so that its last lines are not missed.
         let status = self.child.try_wait()?;
         let has_printed = self.read_output();
         if let Some(excess) = self.printed.excess() {
@@ -219,7 +219,7 @@ impl<'a> Process<'a> {
         }))
     }
 
-    /// Passes a part of the output on. True if there was any.
+    /// Forwards the available output to the observer. True if there was any.
     fn read_output(&mut self) -> bool {
         let normal = self.child.stdout.as_mut().map(available);
         let errors = self.child.stderr.as_mut().map(available);
@@ -249,7 +249,7 @@ impl<'a> Process<'a> {
             }
         }
         while let Ok((mut process, _)) = self.proxy.accept() {
-            // The first line of a request to a proxy has the whole address.
+            // The request line of a proxied request contains the full URL.
             process.set_nonblocking(false)?;
             let mut begun = vec![0; 4096];
             process.set_read_timeout(Some(FIRST_LINE))?;
@@ -266,7 +266,7 @@ impl<'a> Process<'a> {
         for mut one in std::mem::take(&mut self.waiting) {
             match one.attempt.as_mut().poll(context) {
                 Poll::Pending => self.waiting.push(one),
-                // The process sees its connection end.
+                // Dropping the socket closes the process's connection.
                 Poll::Ready(Err(_)) => {}
                 Poll::Ready(Ok(world)) => {
                     self.count += 1;
@@ -290,10 +290,10 @@ impl Drop for Process<'_> {
     }
 }
 
-/// Returns what a stream has now.
+/// Reads what a non-blocking stream has available.
 fn available(stream: &mut impl Read) -> Vec<u8> {
     let mut bytes = Vec::new();
-    // The error says that there is no more yet.
+    // `WouldBlock` just means that there is no more yet.
     let _ = stream.take(OUTPUT_AT_ONCE as u64).read_to_end(&mut bytes);
     bytes
 }

@@ -1,4 +1,4 @@
-//! Draws the faults of `[chaos]` from a trial's seed.
+//! Generates the faults of `[chaos]` from a trial's seed.
 
 use std::sync::Arc;
 
@@ -9,10 +9,10 @@ use retrial_sim::Fork;
 
 use crate::workload::draw;
 
-/// The stream of these choices, apart from those that the seed decides elsewhere.
+/// A separate random stream, independent of the seed's other uses.
 const STREAM: u64 = 0x6368_616f;
 
-/// Returns the plan with its chaos as steps. The result has no `[chaos]`, so running it again draws nothing new.
+/// Returns the plan with `[chaos]` expanded into steps, so that rerunning the result generates nothing new.
 pub(super) fn drawn(plan: &Arc<Plan>, seed: u64, fork: Option<Fork>) -> Arc<Plan> {
     let Some(chaos) = &plan.chaos else { return Arc::clone(plan) };
     let mut drawn = Plan { chaos: None, ..(**plan).clone() };
@@ -30,7 +30,7 @@ fn steps(chaos: &ChaosPlan, seed: u64, mut fork: Option<Fork>) -> Vec<Step> {
         at += draw(&chaos.every, &mut rng);
         if let Some(fork) = fork.take_if(|fork| at > fork.at) {
             fork.divert(&mut rng);
-            // The past stays: no fault has begun before the fork.
+            // The history before the fork is fixed, so this fault cannot start earlier.
             at = (calm_since + draw(&chaos.every, &mut rng)).max(fork.at);
         }
         if at > chaos.until.0 {

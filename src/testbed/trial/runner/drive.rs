@@ -26,30 +26,30 @@ use crate::workload::{
 };
 use crate::{nemesis::Nemesis, real_time::keep_pace, services::add_services};
 
-/// Interval at which the driver checks whether the trial has become quiet. Only the end of the trial depends on it.
+/// How often the driver checks whether the trial is quiescent. It affects only when the trial ends.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// Time after the heal in which replicas must be in sync again: sessions and `replica.lag.time.max.ms` expire, and logs
-/// are fetched. A partition that may have lost records for good stays without a leader, and the rest of the trial is
-/// judged.
+/// How long after the heal the replicas have to get back in sync: sessions and `replica.lag.time.max.ms` must expire,
+/// and followers must catch up. A partition that may have lost records permanently stays leaderless, and the rest of
+/// the trial is still checked.
 const CLUSTER_HEALS_WITHIN: Duration = Duration::from_secs(120);
 
 /// How long a real program waits for a new cluster before its first start. A step may keep a broker away for longer.
 const CLUSTER_STARTS_WITHIN: Duration = Duration::from_secs(10);
 
-/// Time limit for reading everything back, when the cluster is healed and at rest.
+/// The timeout for reading everything back from the healed, quiescent cluster.
 const READ_BACK_LIMIT: Duration = Duration::from_secs(120);
 
-/// The results of a trial's drive, apart from its history.
+/// The results of driving a trial, apart from its history.
 #[derive(Default)]
 pub(super) struct Driven {
     pub unfired: Vec<UnfiredStep>,
-    /// The digest of the world's events.
+    /// The digest of the simulator's events.
     pub digest: Option<Digest>,
     pub messages: u64,
-    /// The messages themselves, if the world keeps them.
+    /// The messages themselves, if the simulation records them.
     pub kept: Vec<Message>,
-    /// The facts that requests have shown about real programs.
+    /// What the requests of real programs have revealed.
     pub written: Arc<Written>,
     /// The state that the runner folded from the history.
     pub timelines: Timelines,
@@ -61,14 +61,14 @@ pub(super) struct Driven {
 const LIMIT_KEY: &str = "run.limit";
 const END_KEY: &str = "run.end";
 
-/// How a phase ended, if the trial goes on.
+/// How a phase ended, if the trial continues.
 enum Rest {
     Quiet,
-    /// Nothing new came any more, although this was open.
+    /// The trial stalled with this pending.
     Still(String),
-    /// The same, but the limit came before everything had had its time.
+    /// The trial had stopped making progress with this pending, but reached its limit before the stall timeout.
     Limit(String),
-    /// The plan's fixed end came.
+    /// The trial reached the plan's fixed end time.
     End,
 }
 
@@ -231,7 +231,7 @@ impl Drive {
             let findings = self.read_back().await.map_err(|error| TrialEnd::NoProgress {
                 what: format!("the cluster could not be read back: {error}"),
             })?;
-            // Effects of a fault may show only now: a session expires, or a follower leaves the ISR.
+            // A fault may have delayed effects that appear only now: a session expires, or a follower leaves the ISR.
             if self.unhealed(heals_by).is_none() {
                 self.record_findings(findings);
                 return Ok(());
@@ -239,7 +239,7 @@ impl Drive {
         }
     }
 
-    /// Waits until Apache Kafka has the plan's topics, if the nodes are its own.
+    /// Waits until the plan's topics exist, if the brokers are Apache Kafka's.
     async fn await_topics(&self) -> Result<(), String> {
         let Some(apache) = &self.apache else { return Ok(()) };
         let patience = self.world.now() + CLUSTER_HEALS_WITHIN;
@@ -264,8 +264,8 @@ impl Drive {
         self.machines.record(&self.trial, None, event);
     }
 
-    /// Starts each client at its time. A real program also waits for the new cluster: it starts in a few virtual
-    /// milliseconds, and many libraries give up if no broker listens.
+    /// Starts each client at its planned time. A real program also waits for the cluster to come up: it starts within a
+    /// few virtual milliseconds, and many client libraries fail if no broker is listening.
     fn start_actors(&self) {
         let Plan { producers, groups, readers, .. } = &*self.plan;
         let producers = producers.iter().map(|(name, plan)| (name, &plan.start, plan.is_program()));
@@ -288,10 +288,10 @@ impl Drive {
         }
     }
 
-    /// Records that the trial stands still. It is judged all the same: who has not done its work may have a reason.
+    /// Records a stall. The trial is still checked, since a client may have a valid reason for its unfinished work.
     fn note(&self, rest: &Rest) {
         match rest {
-            // How long a real program may pause is not in the plan.
+            // The plan does not bound how long a real program may pause.
             Rest::Limit(_) if self.plan.has_programs() => {}
             Rest::Still(what) | Rest::Limit(what) => {
                 self.record(TrialEvent::StoodStill { what: what.as_str().into() });
@@ -300,7 +300,7 @@ impl Drive {
         }
     }
 
-    /// Records why the trial waits no longer for the clients that have work pending.
+    /// Records why the trial stops waiting for clients with pending work.
     fn stop_waiting(&self, rest: &Rest) -> Ended<()> {
         self.check_setup(matches!(rest, Rest::Quiet | Rest::Still(_)))?;
         match rest {
@@ -320,7 +320,7 @@ impl Drive {
         self.progress.cut_offs(&self.machines, key).into_iter().for_each(|it| self.record(it));
     }
 
-    /// Ends the trial if a real program is set up wrongly. `is_final` is true if it has had all its time.
+    /// Ends the trial if a real program is misconfigured. `is_final` is true once the trial has stopped waiting for it.
     fn check_setup(&self, is_final: bool) -> Ended<()> {
         let Some((client, what)) = self.progress.setup_error(&self.machines, is_final) else {
             return Ok(());
@@ -330,7 +330,7 @@ impl Drive {
         Err(TrialEnd::SetupFailed { client: client.to_string(), what, output })
     }
 
-    /// Returns how the trial rests while `open` is not done; `None` if it goes on.
+    /// Decides whether the phase ends although `open` is still pending; `None` if it continues.
     fn rest(&self, open: &str, limit: Instant) -> Ended<Option<Rest>> {
         let now = self.world.now();
         if self.progress.stands_still(now) {
@@ -395,7 +395,7 @@ impl Drive {
         for name in self.machines.names() {
             self.machines.resume(&name, None);
             let status = self.machines.status(&name);
-            // Clients that have ended stay so; brokers and controllers start again.
+            // Clients that have exited stay down; brokers and controllers restart.
             let is_ended_server = status == Some(Status::Ended) && !self.actors.has(&name);
             let is_leaving_server = self.machines.is_leaving(&name) && !self.actors.has(&name);
             if status == Some(Status::Down) || is_ended_server || is_leaving_server {
@@ -408,7 +408,7 @@ impl Drive {
         }
     }
 
-    /// Waits until the trial is quiet, and its groups have been settled for as long as a dead member can stay
+    /// Waits until the trial is quiescent and its groups have been stable for as long as a dead member can go
     /// unnoticed.
     async fn drain(&self, limit: Instant, heals_by: Instant) -> Ended<Rest> {
         let mut settled_since = None;
@@ -438,7 +438,7 @@ impl Drive {
         }
     }
 
-    /// Returns the part of the cluster that has not healed; `None` once its time is over.
+    /// Describes what in the cluster has not healed yet; `None` after the deadline.
     fn unhealed(&self, heals_by: Instant) -> Option<String> {
         self.progress.unhealed().filter(|_| self.world.now() < heals_by)
     }
@@ -492,12 +492,12 @@ impl Drive {
         Some(self.world.disk(&self.progress.leader(partition)?))
     }
 
-    /// Returns the disk of the broker that has the most of the partition's log.
+    /// Returns the disk of the broker with the longest log of the partition.
     fn longest_log(&self, partition: &TopicPartition) -> Option<DiskControl> {
         let disks = self.placement.brokers().map(|broker| self.world.disk(&broker));
         disks.max_by_key(|disk| {
             let batches = contents(disk, partition);
-            // Each replica compacts its log by itself.
+            // Each replica compacts its log independently.
             (batches.last().map(|batch| batch.last), batches.len())
         })
     }
@@ -518,8 +518,8 @@ impl Drive {
     }
 }
 
-/// Returns how long a coordinator may not notice a dead member: the longest session of the plan's groups. A plan
-/// without faults has no dead members.
+/// Returns how long a dead member can go unnoticed: the longest session timeout of the plan's groups. A plan without
+/// faults has no dead members.
 fn notice_window(plan: &Plan, written: &Written) -> Duration {
     let mut actions = plan.steps.iter().map(|step| &step.action);
     if actions.all(|action| is_harmless(action) || matches!(action, Action::Stop { .. })) {

@@ -1,4 +1,4 @@
-//! The links of a world, as the plan's `[network]` says.
+//! Converts the plan's `[network]` table to the simulator's link options.
 
 use retrial_plan::{Plan, SpanRange, SpanShape};
 use retrial_sim::{Chance, Latency, LinkOptions};

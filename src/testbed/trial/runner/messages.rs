@@ -1,7 +1,7 @@
-//! Finds the requests and answers in a list of writes to the network.
+//! Reconstructs requests and responses from the list of network writes.
 //!
-//! A frame begins with its size. A request then has its kind, its version and a number, and its answer begins with the
-//! same number. A frame may take several writes, but no write has parts of two frames.
+//! A frame starts with its size. A request continues with its API key, version and correlation id, and its response
+//! with the same correlation id. A frame may span several writes, but no write spans two frames.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -9,10 +9,10 @@ use kafka_protocol::messages::ApiKey;
 use retrial_history::Message;
 use retrial_sim as sim;
 
-/// The bytes of a frame's size.
+/// The length of a frame's size prefix.
 const SIZE_LEN: u64 = 4;
 
-/// The frame that is on its way in one direction of a connection.
+/// The partly sent frame in one direction of a connection.
 struct Frame {
     /// Its index in the list of messages.
     message: usize,
@@ -20,7 +20,7 @@ struct Frame {
     left: u64,
 }
 
-/// Returns the messages with the names of their requests.
+/// Returns the messages, each labelled with the name of its API.
 pub(super) fn named(writes: &[sim::Message]) -> Vec<Message> {
     let mut messages: Vec<Message> = Vec::with_capacity(writes.len());
     let mut frames: HashMap<(u64, bool), Frame> = HashMap::new();
@@ -44,7 +44,7 @@ pub(super) fn named(writes: &[sim::Message]) -> Vec<Message> {
             requests.insert((write.connection, number), Arc::clone(&api));
             api
         } else {
-            // An unknown number is possible only if the list of writes has reached its limit.
+            // The correlation id is unknown only if the list of writes has reached its limit.
             requests.remove(&(write.connection, [e, f, g, h])).unwrap_or_else(|| "answer".into())
         };
         messages.push(Message {
@@ -88,7 +88,7 @@ mod tests {
     #[test]
     fn an_answer_has_the_name_of_its_request_and_a_frame_in_parts_is_one_message() {
         let writes = [
-            // Produce without an answer (acks=0), then Fetch in two writes.
+            // Produce without a response (acks=0), then Fetch in two writes.
             write(true, 104, [0, 0, 0, 100, 0, 0, 0, 9, 0, 0, 0, 1]),
             write(true, 12, [0, 0, 0, 20, 0, 1, 0, 17, 0, 0, 0, 2]),
             write(true, 12, [9; 12]),

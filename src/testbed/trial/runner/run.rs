@@ -1,4 +1,4 @@
-//! Runs a trial on a new thread in a new world, and judges the result.
+//! Runs a trial in a new simulation on a new thread, and checks its history.
 
 use std::{sync::Arc, thread, time::Duration};
 
@@ -13,16 +13,16 @@ use super::drive::{Driven, drive};
 use super::{chaos::drawn, links::link_options, messages::named, setup::setup};
 use crate::real_time;
 
-/// Room for deep futures, and for histories on the stack of a debug build.
+/// Enough stack for deeply nested futures, and for histories in a debug build.
 const STACK_BYTES: usize = 16 << 20;
 
-/// Runs one trial on a new thread and judges it. The same plan and seed give the same trial, whatever else runs. The
-/// thread must be new, because the order of hash maps depends on a thread's past.
+/// Runs one trial on a new thread and checks it. The same plan and seed give the same trial, whatever else is running.
+/// The thread must be new, because the iteration order of hash maps depends on thread-local state.
 pub fn run_trial(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> Trial {
     run_apart(plan, variant, seed, WorldOptions::default()).0
 }
 
-/// Does the same, and returns the messages on the network too, in the order in which they were sent.
+/// Like [`run_trial`], and also returns the network messages in the order in which they were sent.
 pub fn run_trial_with_messages(
     plan: &Arc<Plan>,
     variant: Option<&str>,
@@ -31,7 +31,7 @@ pub fn run_trial_with_messages(
     run_apart(plan, variant, seed, WorldOptions { keeps_messages: true, ..WorldOptions::default() })
 }
 
-/// Runs another future of a trial. From the fork on, packets take other times and `[chaos]` draws other faults.
+/// Runs a fork of a trial. From the fork's time on, packet latencies and the faults of `[chaos]` differ.
 pub fn run_future(plan: &Arc<Plan>, seed: u64, fork: Fork) -> Trial {
     run_apart(plan, None, seed, WorldOptions { fork: Some(fork), ..WorldOptions::default() }).0
 }
@@ -61,7 +61,7 @@ fn run_here(
 ) -> (Trial, Vec<Message>) {
     let plan = &drawn(plan, seed, options.fork);
     let recorder = Recorder::new(setup(plan));
-    // A broker refuses a record from the future, so its clock must agree with that of ordinary processes.
+    // A broker rejects timestamps in the future, so its clock must agree with that of real processes.
     let began = plan.run.real_time.then(real_time::wall_time);
     let options = WorldOptions { link: link_options(plan), began, ..options };
     let (result, decisions) = Decisions::during(|| {

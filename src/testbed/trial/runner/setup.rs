@@ -45,7 +45,7 @@ pub(super) fn setup(plan: &Plan) -> Setup {
     }
 }
 
-/// Returns the longest session of a simulated member.
+/// Returns the longest session timeout of a simulated member.
 pub(super) fn longest_session(plan: &Plan) -> Duration {
     let simulated = plan.groups.iter().filter(|(_, group)| !group.is_program());
     let configs = simulated.filter_map(|(name, group)| group.client_configs(name).ok());
@@ -84,9 +84,9 @@ fn of_topic(plan: &Plan, name: &str, defaults: &TopicConfig) -> TopicSetup {
     let topic = &plan.topics[name];
     let config = read(defaults.over(&settings(Side::Topic, &topic.config)));
     let changes = plan.steps.iter().any(|step| match &step.action {
-        // A topic that is made again has other settings.
+        // A recreated topic has different settings.
         Action::AlterConfig { topic, .. } | Action::DeleteTopic { topic } => topic == name,
-        // The history does not tell an operator's deletion from one of retention.
+        // The history does not distinguish an operator's deletion from retention.
         Action::DeleteRecords { partition, .. } => partition.topic.as_str() == name,
         _ => false,
     });
@@ -142,7 +142,7 @@ fn of_members(plan: &GroupPlan) -> impl Iterator<Item = (Arc<str>, ProducerSetup
     })
 }
 
-/// True if the step takes away a group's offsets without a commit, which the history would show.
+/// True if the step changes a group's offsets without a commit, so that the history does not show the change.
 fn deletes_offsets(step: &Step, name: &str, plan: &GroupPlan) -> bool {
     match &step.action {
         Action::DeleteGroup { group } | Action::DeleteOffsets { group } => group == name,
@@ -183,13 +183,13 @@ fn of_group(name: &str, plan: &GroupPlan, whole: &Plan, shares: ShareGroupConfig
     }
 }
 
-/// True if the step starts a member of the group with other settings.
+/// True if the step restarts a member of the group with different settings.
 fn reconfigures(step: &Step, group: &GroupPlan) -> bool {
     matches!(&step.action, Action::Deploy { node, config }
         if !config.is_empty() && group.members.contains(&node.to_string()))
 }
 
-/// Returns the kind of a group's effects. Those of a real program are seen, or there are none.
+/// Returns the kind of a group's effects. For a real program it follows from the declared effects.
 fn effect(plan: &GroupPlan) -> EffectKind {
     match plan.effect.iter().find(|effect| !effect.is_alternative).map(|effect| &effect.visible) {
         Some(Visible::Line(_) | Visible::Call(_)) => EffectKind::Append,

@@ -232,7 +232,7 @@ fn a_step_on_a_role_without_a_machine_fails_the_trial() {
     misses(steps, &told);
 }
 
-/// This once ended the driver with a panic.
+/// Regression test: this made the driver panic.
 #[test]
 fn a_step_that_wipes_the_disk_of_a_machine_that_is_up_fails_the_trial() {
     let steps = r#"
@@ -249,7 +249,7 @@ fn a_step_that_wipes_the_disk_of_a_machine_that_is_up_fails_the_trial() {
     misses(steps, &told);
 }
 
-/// The machine was once marked as down while it ran, so that its restart ended the driver with a panic.
+/// Regression test: the machine was marked as down while it ran, so its restart made the driver panic.
 #[test]
 fn a_machine_may_crash_as_soon_as_it_has_started() {
     let steps = r#"

@@ -115,7 +115,7 @@ fn the_limit_cuts_off_members_that_wait_for_a_session_to_expire() {
     }));
 }
 
-/// A task or machine that is left over would hold the plan.
+/// A leaked task or machine would keep the plan alive.
 #[test]
 fn a_trial_leaves_nothing_in_memory() {
     let plans = [

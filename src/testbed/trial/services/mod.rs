@@ -1,7 +1,7 @@
 //! Simulated HTTP services, which real programs call.
 //!
-//! A service knows each call, and whether it did its work. A call by a member of a group may be the effect that the group
-//! is judged by. A service with `real` passes its connections on to a real server instead (`relay`).
+//! A service records each call and whether it executed it. A call by a group member may be the effect by which the
+//! group is checked. A service with `real` instead forwards its connections to a real server (`relay`).
 
 mod relay;
 mod server;

@@ -1,7 +1,7 @@
-//! A service that stands for a real server, such as a database: it passes each connection on.
+//! A service that forwards each connection to a real server, such as a database.
 //!
-//! The links to its machine are simulated, so faults strike them. The server lives in real time. While it owes an answer,
-//! the world goes no faster than that, because the caller's timeouts would end at once otherwise.
+//! The links to its machine are simulated, so faults apply to them. The server runs in real time. While a response is
+//! pending, the simulation is slowed to real time, because the caller's timeouts would otherwise expire immediately.
 
 use std::{
     io::{self, ErrorKind, Read as _, Write as _},
@@ -13,19 +13,19 @@ use retrial_env::{Env, Stream};
 use retrial_plan::RealServer;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-/// How long the world waits for the server at a time, in both kinds of time.
+/// One wait for the server, in both real and virtual time.
 const TICK: Duration = Duration::from_millis(1);
 
-/// For so many ticks a server may greet, or go on with an answer.
+/// How many ticks to wait for a server's greeting, or for the rest of a response.
 const TICKS_FOR_MORE: u32 = 10;
 
-/// After so many ticks without an answer the server owes none.
+/// After this many ticks, a response is no longer expected.
 const TICKS_FOR_AN_ANSWER: u32 = 30_000;
 
-/// How often a server that owes nothing is looked at, in the time of the world.
+/// How often the server is polled while no response is expected, in virtual time.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// A server that takes no bytes for so long has failed.
+/// A server that accepts no bytes for this long has failed.
 const LONGEST_WRITE: Duration = Duration::from_secs(10);
 
 pub(super) fn connect(server: &RealServer) -> io::Result<TcpStream> {

@@ -1,4 +1,4 @@
-//! One service: reads requests, does its work, and answers, or not.
+//! One simulated HTTP service: reads requests, executes them, and responds or fails as the plan specifies.
 
 use std::{collections::BTreeSet, io, sync::Arc, time::Duration};
 
@@ -14,7 +14,7 @@ use super::relay::{connect, relay};
 use crate::cluster::{Exit, Machines, Program};
 use crate::{programs::Watches, workload::draw};
 
-/// The longest request that a service takes.
+/// The largest request that a service accepts, in bytes.
 const LONGEST: usize = 1 << 20;
 
 /// The most headers of a request.
@@ -28,7 +28,7 @@ struct Service {
     plan: ServicePlan,
     machines: Machines,
     watches: Watches,
-    /// The calls that it knows again, over all of its starts.
+    /// The idempotency keys that it has seen. They survive restarts.
     known: Lock<BTreeSet<String>>,
 }
 
@@ -38,13 +38,13 @@ struct Request {
     body: Vec<u8>,
     /// True if the body is a URL-encoded form.
     is_form: bool,
-    /// The name of the call, by which the service knows it again.
+    /// The idempotency key, if any.
     key: Option<String>,
-    /// False if the client wants the connection to end after the answer.
+    /// False if the client sent `Connection: close`.
     goes_on: bool,
 }
 
-/// Puts every service of the plan on its machine, not started yet.
+/// Installs every service of the plan on its machine, without starting it.
 pub(crate) fn add_services(plan: &Plan, machines: &Machines, watches: &Watches) {
     for (name, service) in &plan.services {
         let service = Arc::new(Service {
@@ -86,7 +86,7 @@ impl Service {
         }
     }
 
-    /// Lets the real server answer a connection.
+    /// Forwards a connection to the real server.
     async fn pass_on(&self, env: &Env, caller: Stream, server: &RealServer) -> io::Result<()> {
         let connected = connect(server);
         let how = match &connected {
@@ -97,7 +97,7 @@ impl Service {
         relay(env, caller, connected?).await
     }
 
-    /// Answers the requests of one connection.
+    /// Serves the requests of one connection.
     async fn talk(
         &self,
         env: &Env,
@@ -114,7 +114,7 @@ impl Service {
             let is_rejected = status >= FIRST_ERROR;
             let watch = self.watches.of(caller);
             self.work(caller, &request, !is_rejected && self.is_new(&request));
-            // The work is done even if the caller does not live to see the answer.
+            // The call has taken effect even if the caller dies before the response.
             let takes = draw(&self.plan.latency, &mut rng).max(Duration::from_micros(1));
             env.clock.sleep_until(env.clock.now() + takes).await;
             if let Some(watch) = watch.filter(|_| is_rejected) {
@@ -136,7 +136,7 @@ impl Service {
         Ok(())
     }
 
-    /// False for a call whose work was done before.
+    /// Remembers the request's idempotency key. Returns false if it was seen before.
     fn is_new(&self, request: &Request) -> bool {
         let mut known = self.known.lock();
         request.key.as_ref().is_none_or(|key| known.insert(key.clone()))
@@ -151,7 +151,7 @@ impl Service {
         }
     }
 
-    /// Records the call after the effect that it has. So a step that waits for the call finds the work done.
+    /// Records the call after its effect, so that a step triggered by the call finds the work done.
     fn work(&self, caller: &str, request: &Request, has_worked: bool) {
         let watch = self.watches.of(caller).filter(|_| has_worked);
         let effect = watch.and_then(|watch| watch.called(self.call(request)));
@@ -161,7 +161,7 @@ impl Service {
     }
 }
 
-/// Reads the next request; `None` at the orderly end of the connection. `bytes` has what was read beyond it.
+/// Reads the next request; `None` if the connection was closed. `bytes` carries over any data read beyond it.
 async fn read_request(
     stream: &mut Stream,
     bytes: &mut Vec<u8>,
@@ -183,20 +183,21 @@ async fn read_request(
     }
 }
 
-/// Returns the value of a header, in small letters.
+/// Returns the value of a header, in lower case.
 fn header(request: &httparse::Request<'_, '_>, name: &str) -> Option<String> {
     let header = request.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name))?;
     Some(String::from_utf8_lossy(header.value).to_lowercase())
 }
 
-/// Returns a whole request and its length; `None` if more bytes are needed. `key` is the header that names a call.
+/// Parses a request and returns it with its length; `None` if it is incomplete. `key` is the name of the idempotency
+/// header.
 fn parse(bytes: &[u8], key: Option<&str>) -> io::Result<Option<(Request, usize)>> {
     let mut headers = [httparse::EMPTY_HEADER; MOST_HEADERS];
     let mut request = httparse::Request::new(&mut headers);
     let httparse::Status::Complete(head) = request.parse(bytes).map_err(io::Error::other)? else {
         return Ok(None);
     };
-    // A request to a proxy has the whole address in its first line.
+    // The request line of a proxied request contains the full URL.
     let path = request.path.unwrap_or_default();
     let path = match path.split_once("://") {
         Some((_, rest)) => rest.find('/').map_or("/", |at| &rest[at..]),
@@ -230,7 +231,7 @@ fn chunked(mut rest: &[u8]) -> io::Result<Option<(Vec<u8>, usize)>> {
         let httparse::Status::Complete((head, size)) = size else { return Ok(None) };
         let size = usize::try_from(size).map_err(io::Error::other)?;
         let Some(chunk) = rest.get(head..head.saturating_add(size)) else { return Ok(None) };
-        // Each chunk ends with a line break of two bytes.
+        // Each chunk ends with CRLF.
         let Some(next) = rest.get(head + size + 2..) else { return Ok(None) };
         body.extend(chunk);
         rest = next;

@@ -1,4 +1,4 @@
-//! Names the clients of a trial, with their starts and controls.
+//! The clients of a trial, with their machines, start triggers and controls.
 
 use retrial_env::Lock;
 use std::sync::Arc;
@@ -11,19 +11,19 @@ use tokio::sync::mpsc;
 use super::Control;
 use crate::watch::Watch;
 
-/// Names of all clients of the trial, and the events that start them.
+/// All clients of the trial. An *actor* is a producer, a standalone reader or a group.
 pub(crate) struct Actors {
     /// The machines of each actor: a producer's or reader's own, or a group's members.
     machines: SortedMap<String, Vec<NodeName>>,
     controls: SortedMap<NodeName, Arc<Control>>,
-    /// Actors that an event starts.
+    /// Actors that are waiting for their start trigger.
     waiting: Lock<Vec<(Watch, Vec<NodeName>)>>,
-    /// Orders of steps to the cluster, which the operator's program receives.
+    /// The queue of admin operations that steps send to the operator's program.
     orders: mpsc::UnboundedSender<Action>,
 }
 
 impl Actors {
-    /// Also returns the receiver of the operator's orders.
+    /// Also returns the receiving end of the queue of admin operations.
     pub(crate) fn new(plan: &Plan) -> (Self, mpsc::UnboundedReceiver<Action>) {
         let (orders, receiver) = mpsc::unbounded_channel();
         let mut actors = Actors {
@@ -74,7 +74,7 @@ impl Actors {
     }
 
     pub(crate) fn order(&self, order: Action) {
-        // The operator lives as long as the trial, so an order that fails to send is not needed any more.
+        // The operator runs for the whole trial, so sending fails only once the operation no longer matters.
         let _ = self.orders.send(order);
     }
 

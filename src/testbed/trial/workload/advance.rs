@@ -1,7 +1,7 @@
-//! Tells when a trial stands still: its programs may be busy, but nothing new comes of it.
+//! Detects a stalled trial: its programs may be busy, but they make no progress.
 //!
-//! New are a step, a partition, a record of a producer that is acknowledged for the first time, and an offset that a member
-//! or a group had not reached before. A handler that fails on the same record again and again brings nothing new, and
+//! Progress is a step that fires, a new partition, the first acknowledgement of a producer's record, or an offset that
+//! a member or group had not reached before. A handler that keeps failing on the same record makes no progress, and
 //! neither does a program that cannot start.
 
 use std::{sync::Arc, time::Duration};
@@ -16,16 +16,16 @@ use retrial_types::{Offset, SortedMap, TopicPartition};
 
 use super::remainder;
 
-/// Time in which a cluster answers clients again after its last change.
+/// The time that a cluster may need to serve clients again after its last change.
 const SLACK: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
 pub(super) struct Advance {
-    /// Virtual time of the last event that was new, in nanoseconds.
+    /// The virtual time of the last progress, in nanoseconds.
     last: u64,
-    /// The same without the start of a phase, and with the end of a fault.
+    /// Like `last`, but excluding phase changes and including the end of a fault.
     last_change: u64,
-    /// The number of the last record that each producer's program has got into a log.
+    /// The number of each producer's latest acknowledged record.
     acked: SortedMap<Arc<str>, u64>,
     /// How far each member has processed a partition, and each group has committed it.
     furthest: SortedMap<Arc<str>, SortedMap<TopicPartition, Offset>>,
@@ -59,7 +59,7 @@ impl Advance {
                 }
                 is_new
             }
-            // The limit of deliveries bounds them.
+            // The delivery count limit bounds these events.
             EventKind::Group { change: GroupChange::Settled { .. }, .. } => true,
             _ => false,
         };
@@ -76,12 +76,12 @@ impl Advance {
         }
     }
 
-    /// Notes that the heal has ended a fault.
+    /// Records that the heal phase has ended a fault.
     pub(crate) fn healed(&mut self, now: Instant) {
         self.last_change = now.as_nanos();
     }
 
-    /// Returns when something new last happened, or a fault ended.
+    /// Returns the time of the last progress or of the last end of a fault.
     pub(crate) fn last_change(&self) -> Instant {
         Instant::from_nanos(self.last_change)
     }
@@ -99,13 +99,13 @@ impl Advance {
     }
 }
 
-/// How long a trial is given to bring something new.
+/// How long a trial may go without progress.
 pub(super) struct Patience {
-    /// By then, everything that the plan has a time for has happened.
+    /// The last time at which the plan schedules anything.
     scheduled: Instant,
     /// The longest pause of the plan's own programs and faults.
     pause: Duration,
-    /// The longest time for which Kafka's settings may hold them up.
+    /// The longest time for which Kafka's timeouts may block them.
     wait: Duration,
 }
 
@@ -113,8 +113,8 @@ impl Patience {
     pub(crate) fn of(plan: &Plan) -> Self {
         let members =
             plan.groups.iter().filter_map(|(name, group)| group.client_configs(name).ok());
-        // A group may wait until the session of a member ends, and then until all others have joined. A member may learn
-        // of a new topic as late as its metadata gets old.
+        // A group may wait for a member's session to expire, and then for all others to rejoin. A member may not learn
+        // of a new topic until its metadata expires.
         let groups = members.flatten().map(|member| {
             let rebalance = member.session_timeout + member.max_poll_interval;
             rebalance.max(member.common.metadata_max_age)
@@ -129,12 +129,12 @@ impl Patience {
         }
     }
 
-    /// True if nothing new will come any more after `last`.
+    /// True if the trial has stalled, given that its last progress was at `last`.
     pub(crate) fn is_over(&self, last: Instant, now: Instant) -> bool {
         now > last.max(self.scheduled) + self.pause + self.wait
     }
 
-    /// True if `last` is so near that the next will come as well.
+    /// True if the progress at `last` is recent enough that more can be expected.
     pub(crate) fn is_fresh(&self, last: Instant, now: Instant) -> bool {
         now <= last + self.pause
     }

@@ -1,6 +1,6 @@
-//! Runs the testbed's own client, which carries out the operator's orders and reads everything back at the end.
+//! The testbed's own client, which executes admin operations and reads everything back at the end.
 //!
-//! It uses the same client and network as the applications, on a machine of its own.
+//! It uses the same client library and network as the applications, on a machine of its own.
 
 use std::{sync::Arc, time::Duration};
 
@@ -24,7 +24,7 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct Findings {
     /// The log of every partition: start, end, records.
     pub logs: SortedMap<TopicPartition, (Offset, Offset, Vec<LoggedRecord>)>,
-    /// The end of every partition for consumers with `read_committed`; empty in a trial without transactions.
+    /// The last stable offset of every partition; empty in a trial without transactions.
     pub last_stable: SortedMap<TopicPartition, Offset>,
     /// Partitions without a leader, whose logs could not be read.
     pub leaderless: Vec<TopicPartition>,
@@ -32,7 +32,7 @@ pub(crate) struct Findings {
     pub committed: SortedMap<String, SortedMap<TopicPartition, Option<Offset>>>,
 }
 
-/// Handle to the auditor; it requests the final reading and waits for it.
+/// A handle through which the driver requests the final read-back and awaits its result.
 pub(crate) struct Auditor {
     plan: Arc<Plan>,
     bootstrap: Vec<Address>,
@@ -71,7 +71,7 @@ impl Auditor {
         &self.written
     }
 
-    /// Reads the cluster, except for the partitions that no broker leads. `Err` says what could not be read.
+    /// Reads back the cluster's state, skipping leaderless partitions. An error describes what could not be read.
     pub(crate) async fn read(
         &self,
         leaderless: SortedSet<TopicPartition>,
@@ -119,7 +119,7 @@ impl Auditor {
         consumer.seek_to_beginning(&partitions)?;
         while !reached(&mut consumer, &ends).await? {
             let polled = match consumer.poll(POLL_TIMEOUT).await {
-                // Damaged records are missing in the findings.
+                // Corrupt records are omitted from the result.
                 Err(ClientError::CorruptRecord { partition, offset, .. }) => {
                     consumer.seek(&partition, offset + 1)?;
                     continue;
@@ -189,7 +189,7 @@ async fn reached(
     Ok(true)
 }
 
-/// Returns the program that carries out the operator's orders, and audits on request; it never ends.
+/// Returns the program that executes admin operations and reads back on request; it never ends.
 pub(crate) fn audit_program(
     auditor: Arc<Auditor>,
     orders: mpsc::UnboundedReceiver<Action>,

@@ -1,4 +1,4 @@
-//! Runs a consumer's program: the plan's loop of calls, again and again.
+//! Runs a simulated consumer application, which repeats the plan's loop of calls.
 
 mod kafkajs;
 mod paused;
@@ -30,19 +30,19 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The topics or partitions that a consumer reads.
 pub(super) enum Reads {
-    /// The topics are read as a member of the group.
+    /// Subscribes to these topics as a group member.
     Topics(Vec<String>),
-    /// The topics that a regular expression matches are read as a member of the group.
+    /// Subscribes to the topics that match this regular expression.
     Pattern(String),
-    /// The topics are read as a member of a share group.
+    /// Subscribes to these topics as a member of a share group.
     Shared(Vec<String>),
-    /// The partitions are read by `assign()`.
+    /// Reads these partitions with `assign()`.
     Partitions(Vec<TopicPartition>, IndexMap<TopicPartition, SeekTo>),
 }
 
-/// The data of one consumer's program, over all of its starts.
+/// The state of a consumer application that survives restarts.
 pub(super) struct ConsumerApp {
-    /// The name in the ledgers: the consumer's group, or the reader's own name.
+    /// The name that checkers use: the consumer's group, or a standalone reader's own name.
     pub group: Arc<str>,
     pub reads: Reads,
     /// The member's producer, if it has one.
@@ -64,7 +64,7 @@ enum Next {
     End(Exit),
     /// Abort the transaction, and poll again.
     Abort,
-    /// Close the client, then end in order.
+    /// Close the client, then exit.
     Close,
 }
 
@@ -74,7 +74,7 @@ struct Run {
     sending: Option<Sending>,
     handler: Handler,
     batch: Vec<InHand>,
-    /// The offsets behind the last batch.
+    /// The offsets after the last batch, which are the ones to commit.
     next: OffsetsByPartition,
     /// True if the last poll returned records.
     busy: bool,
@@ -83,7 +83,7 @@ struct Run {
     /// When the program last committed, and how many records it has handled since.
     committed: (Instant, u64),
     failures: Failures,
-    /// Failures in the loop of kafkajs since the last rebalance.
+    /// The consecutive failures in the kafkajs loop, reset by a rebalance.
     retries: u32,
 }
 
@@ -146,7 +146,7 @@ impl Run {
         Ok(run)
     }
 
-    /// Subscribes to the topics, or assigns the partitions and moves to where the plan begins.
+    /// Subscribes to the topics, or assigns the partitions and seeks to the plan's start offsets.
     async fn subscribe(&mut self) -> Result<(), ClientError> {
         let app = Arc::clone(&self.app);
         match &app.reads {
@@ -172,7 +172,7 @@ impl Run {
             if let Some(to) = app.control.take_seek()
                 && let Err(error) = self.seek_all(to).await
             {
-                // It reads on from where it is.
+                // It continues from its current position.
                 app.recorder.error(&error);
             }
             for step in &app.app.steps {
@@ -264,7 +264,7 @@ impl Run {
         }
     }
 
-    /// Aborts the transaction, and moves the consumer back unless the plan leaves that out.
+    /// Aborts the transaction, and rewinds the consumer unless the plan omits that.
     async fn abort(&mut self) -> Result<(), ClientError> {
         let Some(sending) = &mut self.sending else { return Ok(()) };
         if sending.in_transaction() {
@@ -276,7 +276,7 @@ impl Run {
         }
     }
 
-    /// Moves the consumer back to the committed offsets, as `ExactlyOnceMessageProcessor` of Kafka's examples does.
+    /// Rewinds the consumer to the committed offsets, as `ExactlyOnceMessageProcessor` of Kafka's examples does.
     async fn rewind(&mut self) -> Result<(), ClientError> {
         let assigned = self.consumer.assignment();
         let committed = self.consumer.committed(&assigned).await?;
@@ -288,7 +288,7 @@ impl Run {
         Ok(())
     }
 
-    /// Moves the consumer in all of its partitions. It asks for the ends of the logs, so that the history has the offsets.
+    /// Seeks in all assigned partitions. Log bounds are looked up first, so that the history has explicit offsets.
     async fn seek_all(&mut self, to: SeekTo) -> Result<(), ClientError> {
         let partitions = self.consumer.assignment();
         let ends = match to {
@@ -321,7 +321,7 @@ impl Run {
         Ok(())
     }
 
-    /// True each time, unless the plan lets the program commit less often.
+    /// True if a commit is due: always, unless the plan sets a commit interval.
     fn is_commit_due(&mut self) -> bool {
         let now = self.handler.clock.now();
         let (last, handled) = self.committed;
@@ -415,7 +415,7 @@ impl Run {
         }
     }
 
-    /// Waits before the program tries again what has failed.
+    /// Backs off before a retry.
     async fn breathe(&mut self) {
         self.failures.pause(&*self.handler.clock).await;
     }
@@ -438,7 +438,7 @@ impl Run {
     }
 }
 
-/// Handles a record, and again if the plan says so. Returns how the loop goes on.
+/// Handles a record, with retries if the plan specifies them. Returns how the loop continues.
 async fn handle(
     handler: &mut Handler,
     failures: &mut Failures,
@@ -474,7 +474,7 @@ enum CommitOf {
     Record,
 }
 
-/// Handles its records until its machine ends. A record is dropped if the handler fails on it.
+/// A worker's loop, which runs until its machine stops. A record is dropped if the handler fails on it.
 async fn work(mut handler: Handler, mut records: mpsc::UnboundedReceiver<InHand>) {
     while let Some(record) = records.recv().await {
         let _ = handler.handle(&record, None).await;
@@ -493,7 +493,7 @@ pub(super) fn stored(record: &ConsumerRecord) -> Stored<'_> {
     Stored { offset: *offset, timestamp: *timestamp, key, value, headers }
 }
 
-/// Returns the offsets behind the records.
+/// Returns the offset after the last record of each partition.
 fn behind(records: &[InHand]) -> OffsetsByPartition {
     let mut offsets = OffsetsByPartition::new();
     for InHand { partition, offset, .. } in records {

@@ -1,4 +1,4 @@
-//! Lets a nemesis control the application around a client: stop it, hang its handler, make it fail or seek.
+//! Lets the nemesis control a simulated application: stop it, stall its handler, or make it fail or seek.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -6,8 +6,7 @@ use retrial_config::ConsumerConfig;
 use retrial_env::{Instant, Lock};
 use retrial_plan::SeekTo;
 
-/// Controls of one actor, shared by its program and the nemesis. They survive restarts of the machine, as an operator's
-/// orders would.
+/// The controls of one client, shared by its program and the nemesis. They survive restarts of the machine.
 #[derive(Default)]
 pub(crate) struct Control {
     stopping: AtomicBool,
@@ -32,7 +31,7 @@ impl Control {
         self.stopping.load(Ordering::Relaxed)
     }
 
-    /// Gives a member other settings from its next start on.
+    /// Replaces a member's settings from its next start.
     pub(crate) fn deploy(&self, config: ConsumerConfig) {
         *self.deployed.lock() = Some(config);
     }
@@ -41,7 +40,7 @@ impl Control {
         self.deployed.lock().clone()
     }
 
-    /// Hangs the handler until then; the client's own tasks continue.
+    /// Stalls the handler until this time. The client's background tasks continue.
     pub(crate) fn stall_until(&self, until: Instant) {
         *self.stalled_until.lock() = until;
     }
@@ -50,7 +49,7 @@ impl Control {
         *self.stalled_until.lock()
     }
 
-    /// Makes the handler fail on the record in hand, once.
+    /// Makes the handler fail once, on its current record.
     pub(crate) fn throw(&self) {
         self.throws.store(true, Ordering::Relaxed);
     }

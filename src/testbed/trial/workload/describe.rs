@@ -1,6 +1,6 @@
-//! Carries out the step `describe`: asks each broker what Kafka's tools ask, and checks the answers.
+//! Executes the `describe` step: sends each broker the requests of Kafka's admin tools, and checks the responses.
 //!
-//! A broker that does not answer soon is left out. The operator's next orders do not wait for the answers.
+//! A broker that does not respond promptly is skipped. Later admin operations do not wait for the responses.
 
 use std::time::Duration;
 
@@ -23,12 +23,12 @@ use retrial_types::{BrokerId, SortedMap};
 use super::plausible::Plausible;
 
 const PATIENCE: Duration = Duration::from_secs(2);
-/// Partitions in one answer: so few that there are several pages.
+/// The partitions per response, few enough to force pagination.
 const PAGE: i32 = 4;
 /// `ConfigResource.Type.TOPIC`
 const TOPIC: i8 = 2;
 
-/// Starts a task that asks all brokers at once.
+/// Spawns a task that queries all brokers concurrently.
 pub(super) fn start(env: &Env, bootstrap: &[Address], plan: &Plan) {
     let config = AdminConfig { default_api_timeout: PATIENCE, ..AdminConfig::default() };
     let admin = Admin::new(env, bootstrap, config);
@@ -47,7 +47,7 @@ pub(super) fn start(env: &Env, bootstrap: &[Address], plan: &Plan) {
     env.tasks.spawn("describe", Box::pin(task));
 }
 
-/// One broker that the operator asks.
+/// One broker to query.
 #[derive(Clone, Copy)]
 struct Asked<'a> {
     admin: &'a Admin,
@@ -55,7 +55,7 @@ struct Asked<'a> {
 }
 
 impl Asked<'_> {
-    /// `settings` has those of each topic that no step changes.
+    /// Sends all queries. `settings` holds the settings of the topics that no step changes.
     async fn all(self, settings: &SortedMap<String, ConfigMap>) -> Result<(), ClientError> {
         self.ask(DescribeClusterRequest::default()).await?;
         self.ask(DescribeLogDirsRequest::default().with_topics(None)).await?;

@@ -15,10 +15,10 @@ use retrial_types::{Offset, TopicName, TopicPartition};
 
 use super::{consume::ConsumerApp, pace::draw, sending::Sending};
 
-/// The least time of handling, so that a machine that dies when it begins a record never finishes it.
+/// The minimum processing time, so that a machine that is killed when it starts a record never finishes it.
 const LEAST_TIME: Duration = Duration::from_micros(1);
 
-/// A record in the application's hands.
+/// A record that the application has polled and not yet processed.
 #[derive(Clone, Debug)]
 pub(super) struct InHand {
     pub partition: TopicPartition,
@@ -28,13 +28,13 @@ pub(super) struct InHand {
     pub polled: EventId,
 }
 
-/// The handler failed, as the plan demands.
+/// The handler failed, as the plan specifies.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Thrown;
 
-/// The data of one member's producer, over all starts of its program.
+/// The state of a member's producer that survives restarts.
 pub(super) struct Output {
-    /// The member, which is the producer in the identity of its records.
+    /// The member's name, which is the producer name in its record ids.
     pub name: Arc<str>,
     pub topic: TopicName,
     pub config: ProducerConfig,
@@ -43,7 +43,7 @@ pub(super) struct Output {
 }
 
 impl Output {
-    /// Sends a record for the one that is being processed since the event `processing`.
+    /// Sends the output for an input record. `processing` is the event that started processing it.
     async fn produce(&self, sending: &mut Sending, processing: EventId, record: &InHand) {
         let number = self.sent.fetch_add(1, Ordering::Relaxed);
         let id = RecordId { producer: Arc::clone(&self.name), number, attempt: 1 };
@@ -60,7 +60,7 @@ pub(super) struct Handler {
 }
 
 impl Handler {
-    /// Returns a handler with random numbers of its own.
+    /// Creates a handler with its own random stream.
     pub(crate) fn new(program: &Arc<ConsumerApp>, env: &Env, stream: &str) -> Self {
         let clock = Arc::clone(&env.clock);
         Handler { program: Arc::clone(program), clock, rng: env.rng.stream(stream) }
@@ -90,7 +90,7 @@ impl Handler {
                 .record(Some(begun), ProgramEvent::ProcessingFailed { partition, offset, error });
             return Err(Thrown);
         }
-        // The effect is part of handling, so it comes before `Processed`: a program that dies then has left it.
+        // The effect precedes `Processed`, so a program that is killed on that event has already had its effect.
         match (app.effect, sending.zip(self.program.output.as_ref())) {
             (EffectKind::Append | EffectKind::Upsert, _) => {
                 let effect = ProgramEvent::Effect {

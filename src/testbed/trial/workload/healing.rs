@@ -1,13 +1,13 @@
-//! Decides whether the cluster has healed, so that the trial can be judged:
-//! - Every broker serves. A restarted machine does not count until it has registered again.
-//! - Every replicated partition has a leader, its full ISR, and logs that are committed to the same end. Checkers
-//!   compare their content.
+//! Decides whether the cluster has healed, so that the trial can be checked:
+//! - Every broker is serving. A restarted broker does not count until it has registered again.
+//! - Every replicated partition has a leader, a full ISR, and replicas with the same end offset that are fully
+//!   committed. Checkers compare their contents.
 
 use retrial_history::NodeName;
 use retrial_model::{BrokerState, END, Incarnation, Timelines};
 use retrial_types::TopicPartition;
 
-/// Returns in words what has not healed yet.
+/// Describes the first thing that has not healed yet.
 pub(super) fn unhealed(timelines: &Timelines) -> Option<String> {
     let mut brokers = timelines.brokers.iter();
     if let Some((broker, _)) = brokers.find(|(_, it)| it.now() != Some(&BrokerState::Serving)) {
@@ -71,7 +71,7 @@ mod tests {
             ("c elects b2\n b2 leads 1@3", ""),
             ("c deletes orders", ""),
             ("b1 copies 3 0\n b2 copies 3 0", "orders-0 is not committed up to its end"),
-            // A follower's high watermark comes after its leader's, and lowers nothing.
+            // A follower's high watermark lags its leader's, and does not lower the committed offset.
             ("b2 shows 2", ""),
             ("c registers b2", away),
             ("c registers b2\n c unfences b2", ""),

@@ -1,6 +1,6 @@
-//! Carries out the operator's orders, which steps of the plan give, one after the other.
+//! Executes the admin operations of the plan's steps, one at a time.
 //!
-//! If the cluster refuses an order, or is too slow, the history gets an error and the operator continues.
+//! If the cluster rejects an operation or it times out, the error is recorded and the next operation proceeds.
 
 use retrial_client::{
     Admin, AdminConfig, ClientError, Consumer, ElectionType, NewTopic, OffsetsByPartition,
@@ -13,7 +13,7 @@ use retrial_types::{BrokerId, Offset, SortedMap, Timestamp, TopicPartition};
 
 use super::{describe, observe::ClientRecorder};
 
-/// Carries out one order, with a client of its own.
+/// Executes one admin operation with a new client.
 pub(super) async fn carry_out(
     env: &Env,
     bootstrap: &[Address],
@@ -90,13 +90,13 @@ async fn ask(admin: &Admin, order: Action) -> Result<(), ClientError> {
             let partitions = partition.as_ref().map(std::slice::from_ref);
             of_partitions(admin.elect_leaders(election, partitions).await?)
         }
-        // The nemesis carries out everything else.
+        // The nemesis executes all other actions.
         _ => Ok(()),
     }
 }
 
-/// Resets the offsets as `kafka-consumer-groups --reset-offsets` does: by a commit without membership. The coordinator
-/// refuses it while the group has members. A share group has an API for that.
+/// Resets offsets as `kafka-consumer-groups --reset-offsets` does: with a commit from a non-member, which the
+/// coordinator rejects while the group has members. Share groups have a dedicated API.
 async fn reset_offsets(
     env: &Env,
     bootstrap: &[Address],
@@ -145,7 +145,8 @@ async fn partitions_of(
     Ok(all.filter(|it| topics.iter().any(|topic| topic == it.topic.as_str())).collect())
 }
 
-/// Returns the offsets of the first records since a time of the trial, by their timestamps, or else the ends of the logs.
+/// Returns the offset of each partition's first record with a timestamp at or after a trial time, or else its end
+/// offset.
 pub(super) async fn offsets_since(
     consumer: &mut Consumer,
     clock: &dyn Clock,

@@ -1,4 +1,4 @@
-//! Draws durations from a plan's ranges, and slows down programs that fail again and again.
+//! Samples durations from a plan's ranges, and backs off programs that fail repeatedly.
 
 use std::time::Duration;
 
@@ -6,7 +6,8 @@ use rand::Rng;
 use retrial_env::{Clock, Instant};
 use retrial_plan::{SpanRange, SpanShape};
 
-/// Returns a duration from the range. It always takes one draw, so that another range shifts no later draw.
+/// Samples a duration from the range. It always consumes one random number, so that changing a range does not shift
+/// later samples.
 pub(crate) fn draw(range: &SpanRange, rng: &mut impl Rng) -> Duration {
     let random = rng.next_u32();
     let min = range.min.0.as_nanos() as u64;
@@ -27,14 +28,14 @@ pub(crate) fn draw(range: &SpanRange, rng: &mut impl Rng) -> Duration {
     Duration::from_nanos(nanos)
 }
 
-/// The pause of a program after its first failure. The pause doubles with each further one, up to [`LONGEST_PAUSE`].
+/// The backoff after a first failure. It doubles with each further failure, up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
-/// A program that has done without a failure for so long begins with the first pause again.
+/// The backoff is reset after this long without a failure.
 const GOOD_TIME: Duration = Duration::from_secs(10);
 
-/// The failures of a program that tries the same again and again. Without pauses, no time would pass between them, and the
-/// history would grow without an end.
+/// Exponential backoff for a program that retries. Without it, no virtual time would pass between attempts, and the
+/// history would grow without bound.
 #[derive(Default)]
 pub(super) struct Failures {
     in_a_row: u32,
@@ -42,7 +43,7 @@ pub(super) struct Failures {
 }
 
 impl Failures {
-    /// Waits after a failure.
+    /// Backs off after a failure.
     pub(crate) async fn pause(&mut self, clock: &dyn Clock) {
         let now = clock.now();
         if now.since(self.last) > GOOD_TIME {

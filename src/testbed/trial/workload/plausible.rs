@@ -1,11 +1,11 @@
-//! The rules that each answer to an operator's question keeps, whatever has happened to the cluster.
+//! Consistency rules that every admin response must satisfy, whatever has happened to the cluster.
 
 use kafka_protocol::messages::*;
 use retrial_types::SortedSet;
 
 /// A response that can contradict itself.
 pub(super) trait Plausible {
-    /// The error is the first rule that it breaks.
+    /// Returns the first rule that the response violates as an error.
     fn check(&self) -> Checked;
 }
 

@@ -1,4 +1,4 @@
-//! Runs a producer's program: it sends its records at their pace and records every outcome.
+//! Runs a simulated producer application, which sends records at the planned rate and records every outcome.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,7 +16,7 @@ use super::pace::{Failures, draw};
 use super::{Control, observe::ClientRecorder, sending::Sending};
 use crate::cluster::{Exit, Program};
 
-/// The data of one producer's program, over all of its starts.
+/// The state of a producer application that survives restarts.
 pub(super) struct ProducerApp {
     pub name: Arc<str>,
     pub plan: ProducerPlan,
@@ -25,8 +25,8 @@ pub(super) struct ProducerApp {
     pub bootstrap: Vec<Address>,
     pub recorder: ClientRecorder,
     pub control: Arc<Control>,
-    /// The next record's number, which survives a crash. The application's input remembers its position, so a send
-    /// without a known outcome is not repeated.
+    /// The number of the next record. It survives a crash, as the position of a durable input would, so a send with an
+    /// unknown outcome is not repeated.
     pub next: AtomicU64,
 }
 
@@ -72,7 +72,7 @@ pub(super) fn program(app: Arc<ProducerApp>) -> Program {
 }
 
 impl Run {
-    /// Returns an error after which a transactional producer cannot go on.
+    /// Runs the program. Fails on an error that is fatal to a transactional producer.
     async fn run(mut self) -> Result<Exit, ClientError> {
         self.sending.initialise().await?;
         self.send_all().await?;
@@ -94,7 +94,7 @@ impl Run {
         Ok(Exit::Orderly)
     }
 
-    /// Returns false if the time for it was too short.
+    /// Flushes the producer. Returns false on timeout.
     async fn flush(&mut self) -> bool {
         let flushed = self.sending.flush();
         match self.app.plan.app.flush_timeout {
@@ -179,8 +179,8 @@ impl Run {
         Ok(())
     }
 
-    /// Commits the transaction, or aborts it if it is that one's turn. After an error it is aborted, and perhaps
-    /// repeated.
+    /// Commits the transaction, or aborts it if `abort_every` selects it. After an error it is aborted, and retried if
+    /// the plan says so.
     async fn end_transaction(&mut self) -> Result<(), ClientError> {
         let app = Arc::clone(&self.app);
         self.ended += 1;

@@ -12,10 +12,10 @@ use super::produce::{self, ProducerApp};
 use super::{Actors, handle::Output, observe::ClientRecorder};
 use crate::cluster::{Machines, Program};
 
-/// Puts every producer, member and reader of the plan on its machine, not started yet.
+/// Installs every simulated producer, member and reader of the plan on its machine, without starting it.
 ///
 /// # Errors
-/// Returns the settings that Kafka's clients refuse. Scenario files and campaigns are checked before.
+/// Returns the settings that Kafka's clients reject. Scenario files and campaigns are validated beforehand.
 pub(crate) fn add_clients(
     plan: &Plan,
     machines: &Machines,
@@ -82,7 +82,7 @@ pub(crate) fn add_clients(
     Ok(())
 }
 
-/// Puts a program on its machine. A supervisor starts it again after this time.
+/// Installs a program on its machine. With `restart_after`, a supervisor restarts it after a failure.
 fn add(machines: &Machines, node: &str, program: Program, restart_after: Option<Span>) {
     machines.add(node.into(), program);
     if let Some(time) = restart_after {

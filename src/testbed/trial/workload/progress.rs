@@ -1,4 +1,4 @@
-//! Tells from the history's events when a trial has become quiet.
+//! Detects from the history's events when a trial has become quiescent.
 
 mod account;
 mod programs;
@@ -32,11 +32,11 @@ pub(crate) struct Progress {
 }
 
 struct Transactions {
-    /// The groups and readers that get only committed records.
+    /// The groups and readers that use `read_committed`.
     committed_only: SortedSet<Arc<str>>,
-    /// How long an open transaction is waited for when nothing else is left.
+    /// How long to wait for an open transaction once nothing else is pending.
     patience: Duration,
-    /// Since when nothing else is left.
+    /// The time since which nothing else has been pending.
     since: Lock<Option<Instant>>,
 }
 
@@ -68,8 +68,8 @@ impl Progress {
         })
     }
 
-    /// Returns in words why the trial is not quiet; `None` if nothing is left to send, deliver, process or commit. An
-    /// open transaction counts until its coordinator should have ended it, and a real program until the idle timeout.
+    /// Describes why the trial is not quiescent; `None` if nothing is left to send, deliver, process or commit. An open
+    /// transaction counts until its coordinator should have ended it, and a real program until the idle timeout.
     pub(crate) fn pending(&self, machines: &Machines) -> Option<String> {
         let account = self.account.lock();
         let pending = self.pending_clients(&account, machines).next().map(|(_, what)| what);
@@ -87,7 +87,7 @@ impl Progress {
         (!is_late).then(|| format!("a transaction in {partition} is open"))
     }
 
-    /// True if nothing new will come: the programs that still run repeat themselves, or wait for something that does not
+    /// True if the trial has stalled: the remaining programs are looping, or waiting for something that will not
     /// happen.
     pub(crate) fn stands_still(&self, now: Instant) -> bool {
         let account = self.account.lock();
@@ -95,19 +95,20 @@ impl Progress {
             && !self.waits_for_programs(&account, now)
     }
 
-    /// True if something new came lately, so that the trial only needs more time.
+    /// True if there was recent progress, so that the trial only needs more time.
     pub(crate) fn goes_on(&self, now: Instant) -> bool {
         let account = self.account.lock();
         self.patience.is_fresh(account.advance.last().max(account.work.last_progress), now)
     }
 
-    /// Notes that the heal has ended a fault, so that clients get their full time again.
+    /// Records that the heal phase has ended a fault, which restarts the clients' timeouts.
     pub(crate) fn healed(&self, now: Instant) {
         self.account.lock().advance.healed(now);
     }
 
-    /// Returns the events that cut off the clients with pending work, because the trial ends by the scenario key `key`.
-    /// A simulated client that has been stuck for longer than any of its timeouts would not have acted any more.
+    /// Returns a `CutOff` event for each client with pending work, because the scenario key `key` ends the trial. A
+    /// simulated client that has been stuck for longer than all of its timeouts gets none, since it would not have
+    /// acted again.
     pub(crate) fn cut_offs(&self, machines: &Machines, key: &str) -> Vec<TrialEvent> {
         let account = self.account.lock();
         let now = machines.world.now();
@@ -147,7 +148,7 @@ impl Progress {
         !(programs.contains_key(name) || groups.contains_key(name)) || !self.is_idle(account, now)
     }
 
-    /// Returns each producer, group and reader that has work pending, with that work in words.
+    /// Returns each producer, group and reader with pending work, and a description of that work.
     fn pending_clients<'a>(
         &'a self,
         account: &'a Account,
@@ -200,7 +201,7 @@ impl Progress {
         })
     }
 
-    /// Returns in words a group that has not settled.
+    /// Describes the first group that has not settled.
     pub(crate) fn unsettled(&self, machines: &Machines) -> Option<String> {
         let account = self.account.lock();
         let now = machines.world.now();
@@ -209,8 +210,8 @@ impl Progress {
         names.find_map(|name| self.group_unsettled(&account, name, machines))
     }
 
-    /// Returns in words why a group has not settled: it rebalances, or a live member is not in its last generation or is
-    /// leaving. A member that crashed stays in its group until its session ends.
+    /// Describes why a group has not settled: it is rebalancing, or a live member is leaving or missing from the latest
+    /// generation. A crashed member stays in its group until its session expires.
     fn group_unsettled(
         &self,
         account: &Account,
@@ -231,7 +232,7 @@ impl Progress {
         }
     }
 
-    /// Returns a member that runs, and is not in its group's generation.
+    /// Returns a running member that is not in its group's current generation.
     fn outsider(&self, account: &Account, name: &str, machines: &Machines) -> Option<&String> {
         let plan = self.plan.groups.get(name)?;
         // librdkafka does not join while none of its topics exists.
@@ -241,7 +242,7 @@ impl Progress {
         members.find(|member| joins && machines.is_up(member) && account.is_outside(name, member))
     }
 
-    /// True if the plan's brokers serve, and its topics exist.
+    /// True if the plan's brokers are serving and its topics exist.
     pub(crate) fn has_cluster(&self) -> bool {
         self.with_timelines(|Timelines { brokers, incarnations, .. }| {
             let serving = brokers.values().filter(|it| it.now() == Some(&BrokerState::Serving));
@@ -250,7 +251,7 @@ impl Progress {
         })
     }
 
-    /// Lends the state of the cluster and its clients. `look` must not record.
+    /// Calls `look` with the state of the cluster and its clients. `look` must not record.
     pub(crate) fn with_timelines<T>(&self, look: impl FnOnce(&Timelines) -> T) -> T {
         look(&self.account.lock().timelines)
     }
@@ -276,7 +277,7 @@ impl Progress {
         })
     }
 
-    /// Returns each group's state by Kafka's name, from its coordinator's events.
+    /// Returns each group's state as Kafka names it, derived from its coordinator's events.
     pub(crate) fn group_states(&self, machines: &Machines) -> Vec<(Arc<str>, &'static str)> {
         let account = self.account.lock();
         let states = account.timelines.groups.iter().filter_map(|(name, group)| {

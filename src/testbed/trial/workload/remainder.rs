@@ -1,7 +1,7 @@
-//! Tells from a leader's disk which records of a log with transactions a consumer has not read yet.
+//! Determines from a leader's disk whether a consumer has records left to read in a transactional log.
 //!
-//! In such a log a consumer never gets the last offsets: markers, aborted records, and records behind an open
-//! transaction.
+//! In such a log the end offset is no guide, because a consumer may never receive the last offsets: markers, aborted
+//! records, and records after an open transaction.
 
 use std::time::Duration;
 
@@ -12,8 +12,8 @@ use retrial_types::{Offset, TopicPartition};
 
 use crate::cluster::{Segments, contents_and_transactions, segments};
 
-/// Time that a coordinator may need after `transaction.timeout.ms` to end a transaction: it looks every 10 s, and may
-/// have to load its partition first.
+/// The time that a coordinator may need beyond `transaction.timeout.ms` to abort a transaction: it checks every 10 s,
+/// and may have to load its partition first.
 const SLACK: Duration = Duration::from_secs(60);
 
 /// The batches of a leader's log, as they are on its disk.
@@ -31,7 +31,7 @@ impl Remainder {
         Remainder { leader: leader.clone(), segments, batches, fates: decided(&transactions) }
     }
 
-    /// True if the log of this leader is still the same.
+    /// True if this is still the leader's current log.
     pub(crate) fn is_of(
         &self,
         leader: &NodeName,
@@ -45,12 +45,12 @@ impl Remainder {
         self.fates.iter().find(|(_, fate)| *fate == Fate::Open).map(|(batch, _)| batch)
     }
 
-    /// True if a transaction has no end yet.
+    /// True if a transaction has no marker yet.
     pub(crate) fn has_open_transaction(&self) -> bool {
         self.open().is_some()
     }
 
-    /// True if there is a record at or behind `from` that the consumer can get now.
+    /// True if there is a record at or after `from` that the consumer can fetch now.
     pub(crate) fn is_unread(&self, from: Offset, read_committed: bool) -> bool {
         let stable = self.open().filter(|_| read_committed).map(|batch| batch.base);
         let first = self.batches.partition_point(|batch| batch.last < from);
@@ -67,7 +67,7 @@ impl Remainder {
     }
 }
 
-/// Returns how long an open transaction is given to end, when nothing else is left to do.
+/// Returns how long to wait for an open transaction to end once nothing else is pending.
 pub(super) fn patience(plan: &Plan) -> Duration {
     let producers = plan.producers.iter().map(|(name, producer)| producer.client_config(name));
     let groups = plan.groups.values();

@@ -1,4 +1,4 @@
-//! A producer whose calls and outcomes are recorded, for producers and for members that produce.
+//! Wraps a producer to record its calls and their outcomes. Used by producers and by members that produce.
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
@@ -44,7 +44,7 @@ pub(super) struct Sending {
 }
 
 impl Sending {
-    /// `start` counts the starts of the program.
+    /// Creates the producer. `start` is the machine's start count, which replaces `{start}` in its `transactional.id`.
     pub(crate) fn new(
         env: &Env,
         bootstrap: &[Address],
@@ -85,7 +85,7 @@ impl Sending {
         std::mem::take(&mut self.failed)
     }
 
-    /// Sends a record with its identity in a header. `cause` is the record that it is made from.
+    /// Sends a record with its id in a header. `cause` is the event of the input that it derives from.
     pub(crate) async fn send(
         &mut self,
         id: RecordId,
@@ -115,8 +115,8 @@ impl Sending {
         }
     }
 
-    /// Records outcomes as they come during a call of the producer, as Java's callbacks do, because the history shows
-    /// when each was known.
+    /// Runs a producer call while recording send outcomes as they arrive, as Java's callbacks would, so that the
+    /// history shows when each became known.
     pub(crate) async fn during<T>(&mut self, call: impl Future<Output = T> + Send) -> T {
         let mut call = pin!(call);
         loop {
@@ -128,7 +128,7 @@ impl Sending {
         }
     }
 
-    /// Waits for the next outcome; false if none is open.
+    /// Waits for the next outcome; false if no send is outstanding.
     pub(crate) async fn next_outcome(&mut self) -> bool {
         let Some(ended) = self.pending.next().await else { return false };
         self.ended(ended);

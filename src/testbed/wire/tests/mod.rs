@@ -1,4 +1,4 @@
-//! Conversations as clients and brokers have them, and the events that they are.
+//! Feeds a `Wire` requests and responses, and checks the events that it infers.
 
 mod members;
 mod reading;
@@ -86,7 +86,7 @@ impl Process {
     fn request(&mut self, version: i16, request: &impl Request) -> Pending {
         self.correlation += 1;
         let bytes = encode_request(self.correlation, self.client, version, request).unwrap();
-        // A connection may bring a request in any number of parts.
+        // A request may arrive in any number of fragments.
         for part in [&bytes[..5], &bytes[5..]] {
             let events = self.wire.sent(self.connection, part);
             self.note(&events);

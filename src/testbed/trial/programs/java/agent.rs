@@ -1,7 +1,7 @@
-//! The agent behind `run.thread-switches`.
+//! The Java agent that implements `run.thread-switches`.
 //!
-//! `process/kernel` switches threads only at system calls, and a lock that is free needs none. The agent makes a thread
-//! sleep before some locks, as if it had lost its processor there.
+//! The simulated kernel switches threads only at system calls, and an uncontended lock makes none. The agent makes a
+//! thread sleep before some lock acquisitions, as if it had been preempted there.
 
 use std::{
     ffi::OsString,
@@ -20,13 +20,13 @@ const SOURCES: [(&str, &str); 2] = [
     ("Rewriter.java", include_str!("Rewriter.java")),
 ];
 
-/// The library that rewrites classes. This release reads those of Java 25.
+/// The bytecode library. This version supports the class files of Java 25.
 const ASM: [&str; 3] = ["org.ow2.asm", "asm", "9.8"];
 
-/// Gives the agent to each JVM that starts with this environment.
+/// Attaches the agent to every JVM that starts with this environment.
 ///
 /// # Errors
-/// Says why the agent cannot be built.
+/// Fails if the agent cannot be built, which needs Maven and a JDK.
 pub fn switch_threads(
     probability: f64,
     environment: &mut Vec<(OsString, OsString)>,

@@ -1,4 +1,4 @@
-//! All that trials need of Java: its tools, options for JVMs, and an agent that switches threads.
+//! Java support for trials: build tools, JVM options, and an agent that forces thread switches.
 #![allow(clippy::disallowed_methods, reason = "jars are real files, and are prepared in real time")]
 
 mod agent;

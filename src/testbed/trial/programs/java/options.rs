@@ -14,8 +14,8 @@ pub fn add_jvm_option(environment: &mut Vec<(OsString, OsString)>, option: &str)
     environment.push((OPTIONS.into(), all));
 }
 
-/// True for the line in which a JVM echoes these options. It contains paths of this computer, which must stay out of the
-/// history and its digest.
+/// True for the line in which a JVM echoes these options. It contains host paths, which must stay out of the history
+/// and its digest.
 pub fn is_echo_of_options(line: &str) -> bool {
     line.strip_prefix("Picked up ").is_some_and(|rest| rest.starts_with(OPTIONS))
 }

@@ -1,4 +1,4 @@
-//! Prepares what trials need of Java, once, in the user's cache: jars that Maven brings, and classes that `javac` makes.
+//! Downloads jars with Maven and compiles Java sources, caching the results in the user's cache directory.
 
 use std::{
     fs, io,
@@ -6,10 +6,10 @@ use std::{
     process::{Command, Stdio},
 };
 
-/// The folder of the jars that Maven has brought.
+/// The subdirectory for downloaded jars.
 pub const JARS: &str = "libs";
 
-/// Makes a folder in the user's cache. Other processes wait for it until the returned file is closed.
+/// Creates and locks a directory in the user's cache. Other processes block until the returned file is closed.
 pub fn cached_folder(name: &str) -> io::Result<(PathBuf, fs::File)> {
     let of_user = std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".cache"));
     let given = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
@@ -21,7 +21,7 @@ pub fn cached_folder(name: &str) -> io::Result<(PathBuf, fs::File)> {
     Ok((folder, lock))
 }
 
-/// Lets Maven copy artifacts, each a group, a name and a version, with all that they need into the folder's [`JARS`].
+/// Downloads Maven artifacts (group, artifact and version) and their dependencies into the [`JARS`] subdirectory.
 pub fn bring(artifacts: &[[&str; 3]], folder: &Path) -> io::Result<()> {
     let dependencies = artifacts.iter().map(|[group, artifact, version]| {
         format!(
@@ -44,7 +44,7 @@ pub fn bring(artifacts: &[[&str; 3]], folder: &Path) -> io::Result<()> {
     fs::rename(coming, folder.join(JARS))
 }
 
-/// Writes sources, each a name and a text, into a folder, and compiles them there.
+/// Writes source files (name and content) to a directory and compiles them there.
 pub fn compile(sources: &[(&str, &str)], class_path: &str, folder: &Path) -> io::Result<()> {
     let mut javac = Command::new("javac");
     javac.args(["--release", "17", "-proc:none", "-cp", class_path, "-d", "."]).current_dir(folder);
@@ -55,7 +55,7 @@ pub fn compile(sources: &[(&str, &str)], class_path: &str, folder: &Path) -> io:
     run(&mut javac)
 }
 
-/// Runs a command to its end. The error has what it printed.
+/// Runs a command to completion. If it fails, the error contains its output.
 pub fn run(command: &mut Command) -> io::Result<()> {
     let name = command.get_program().display().to_string();
     let output = command.stdin(Stdio::null()).output();

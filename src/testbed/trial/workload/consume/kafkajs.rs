@@ -1,8 +1,8 @@
-//! The loop of kafkajs (`Runner`), which calls the program's handler, and not the other way round.
+//! Models the kafkajs `Runner`, in which the library owns the loop and calls the application's handler.
 //!
-//! After each record it sends a heartbeat if one is due, and commits with `autoCommitInterval` or `autoCommitThreshold`.
-//! After each batch it commits. If the handler fails, it commits the records before, waits, and fetches the rest again.
-//! After some failures it leaves its group and joins it again.
+//! After each record it sends a heartbeat if one is due, and commits according to `autoCommitInterval` or
+//! `autoCommitThreshold`. It commits after each batch. If the handler fails, it commits the preceding records, backs
+//! off, and refetches the rest. After repeated failures it leaves the group and rejoins.
 
 use std::time::Duration;
 
@@ -12,7 +12,8 @@ use retrial_plan::OnError;
 use super::{Next, Run};
 use crate::{cluster::Exit, workload::handle::Thrown};
 
-/// `retry/defaults.js`: the failures after which the consumer starts again, and the first pause, which doubles.
+/// From `retry/defaults.js`: the number of retries before the consumer restarts, and the initial backoff, which
+/// doubles.
 const RETRIES: u32 = 5;
 const FIRST_PAUSE: Duration = Duration::from_millis(300);
 
@@ -21,7 +22,7 @@ const FIRST_PAUSE: Duration = Duration::from_millis(300);
 pub(super) enum Handling {
     /// `eachMessage`: one by one. Each is done when the handler returns.
     Each,
-    /// The same, and the handler commits each record itself.
+    /// `eachMessage`, with a handler that commits each record itself.
     EachCommitted,
     /// `eachBatch`: all at once, and all are done when the handler returns.
     Batch,
@@ -82,8 +83,7 @@ impl Run {
         }
     }
 
-    /// Drops the rest of the batch: the next poll joins the group again, or fetches from the first record that is not
-    /// done.
+    /// Drops the rest of the batch. The next poll rejoins the group, or fetches from the first unprocessed record.
     async fn interrupted(&mut self, error: &ClientError) -> Next {
         if *error == ClientError::RebalanceInProgress {
             self.retries = 0;
@@ -94,7 +94,7 @@ impl Run {
     }
 
     async fn try_later(&mut self) -> Next {
-        // A failed commit is one more reason to try later.
+        // If the commit fails, the retry covers that too.
         let _ = self.consumer.auto_commit().await;
         self.consumer.return_to_stored();
         let clock = self.handler.clock.clone();

@@ -1,5 +1,5 @@
-//! Processes a batch in another task, while the loop goes on to call `poll()` with its partitions paused. So a handler may
-//! take longer than `max.poll.interval.ms` (`KafkaConsumer`, "Detecting Consumer Failures").
+//! Processes a batch concurrently while the loop keeps calling `poll()` with its partitions paused, so that the handler
+//! may take longer than `max.poll.interval.ms` (`KafkaConsumer`, "Detecting Consumer Failures").
 
 use std::{pin::pin, time::Duration};
 
@@ -24,7 +24,7 @@ impl Run {
         let batch = std::mem::take(&mut self.batch);
         self.committed.1 += batch.len() as u64;
         let mut done = None;
-        // A partition that is assigned meanwhile may bring records before it is paused.
+        // A newly assigned partition may deliver records before it is paused.
         let mut more = Vec::new();
         {
             let mut work = pin!(async {

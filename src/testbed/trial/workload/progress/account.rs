@@ -29,7 +29,7 @@ pub(super) struct Account {
     /// True if the plan has transactions, or a real program has begun one.
     pub has_transactions: bool,
     applications: SortedMap<NodeName, Application>,
-    /// True if the cluster was found healed, and no event has come since.
+    /// Caches that the cluster was found healed, until the next event.
     is_healed: bool,
     /// The logs of leaders, if the trial has transactions.
     remainders: RefCell<SortedMap<TopicPartition, Arc<Remainder>>>,
@@ -43,10 +43,10 @@ pub(super) struct Log<'a> {
     pub committed: bool,
 }
 
-/// The application around a simulated consumer, since its last start.
+/// The state of a simulated consumer application since its last start.
 #[derive(Default)]
 struct Application {
-    /// True if the last poll returned records that may still be in hand.
+    /// True if the last poll returned records that may still be in progress.
     busy: bool,
     /// Number of records given to workers and not finished.
     handed_off: u64,
@@ -114,7 +114,7 @@ impl Account {
         None
     }
 
-    /// Returns why a share group is not finished: a record is in flight or unread, or a member is still at work.
+    /// Returns why a share group is not finished: a record is in flight or unread, or a member is still processing.
     fn share_pending(
         &self,
         name: &str,
@@ -183,7 +183,7 @@ impl Account {
         state.leader_at(END).filter(|_| !state.is_deleted())
     }
 
-    /// Returns the partitions that a subscription to the topic reads.
+    /// Returns the topic's partitions, from the plan if the topic does not exist yet.
     pub(super) fn partitions(
         &self,
         topic: &str,
@@ -255,7 +255,7 @@ impl Account {
         Some(remainder)
     }
 
-    /// Returns the end of the partition for its readers. Records that only other replicas than the leader took do not count.
+    /// Returns the partition's end offset as consumers see it. Records that the leader does not have are not counted.
     pub(super) fn end(&self, partition: &TopicPartition) -> Offset {
         let state = self.timelines.incarnations.last(partition);
         let only = state.replicas().first().filter(|_| state.replicas().len() == 1);

@@ -1,8 +1,8 @@
 //! Decides how long a trial waits for real programs, and which of them it cuts off when it stops waiting.
 //!
-//! A trial waits while a program has pending work, until nothing has made progress for `run.idle-timeout`. A program that
-//! evidently could still act then is cut off, and its unfinished work is unknown. Any other one has lost what it has not
-//! done.
+//! A trial waits while a program has pending work, until nothing has made progress for `run.idle-timeout`. A program
+//! that evidently could still act is then cut off, and its unfinished work counts as unknown. For any other program,
+//! unfinished work counts as lost.
 
 use std::time::Duration;
 
@@ -22,10 +22,11 @@ const IDLE_TIMEOUT_KEY: &str = "run.idle-timeout";
 /// How long a member that has done everything is still watched for duplicates.
 const LINGER: Duration = Duration::from_secs(5);
 
-/// The same if it may repeat work: it holds a record that is already done, a call has failed, or it has not committed.
+/// Replaces [`LINGER`] if the member may repeat work: it holds a record that is already done, a call has failed, or it
+/// has not committed.
 const LINGER_IN_DOUBT: Duration = Duration::from_secs(60);
 
-/// The time within which a thread that wakes up shows what it does.
+/// The time within which a woken thread is expected to act.
 const REACTION: Duration = Duration::from_secs(1);
 
 /// The longest timed wait of a shared thread that a member without pending work is watched for. Longer ones are mostly
@@ -64,7 +65,7 @@ impl Progress {
         if let Some(service) = self.called_service(node) {
             return Some(format!("{node} waits for a response from {service}"));
         }
-        // The process may have further groups, and topics that the scenario does not name, such as retry topics.
+        // The process may have additional groups, and topics that the scenario does not name, such as retry topics.
         let clients =
             account.timelines.consumers.iter().filter(|(client, _)| machine_of(client) == &**node);
         for (client, consumer) in clients {
@@ -128,7 +129,8 @@ impl Progress {
         [Some(usual), retry, has_timer.then(|| now + REACTION)].into_iter().flatten().max()
     }
 
-    /// True for a running real producer whose sends have all ended, if it only idles or the plan ends its load here.
+    /// True for a running real producer whose sends have all completed, if it is merely idle or the plan ends the load
+    /// here.
     pub(super) fn has_sent_all(&self, account: &Account, name: &str, machines: &Machines) -> bool {
         let is_planned = matches!(self.plan.run.end, End::At(_)) && !self.plan.run.heal;
         account.work.programs.get_key_value(name).is_some_and(|(node, program)| {
@@ -156,7 +158,7 @@ impl Progress {
         events.collect()
     }
 
-    /// Returns in words a new topic with records that a member with unfinished work subscribes to, and may yet be assigned.
+    /// Describes a new, non-empty topic that a member with unfinished work subscribes to and may yet be assigned.
     fn unassigned_retry_topic(&self, account: &Account, program: &Program) -> Option<String> {
         let group = account.work.groups.get(program.group.as_ref()?)?;
         if group.undone.is_empty()
@@ -300,8 +302,9 @@ impl Process {
 }
 
 impl Account {
-    /// Returns a consumer of the process and a partition of which it has received more than its group has committed.
-    /// `is_member` selects the consumers that have joined their group, or the others, which may never commit.
+    /// Returns a consumer of the process and a partition of which it has received more records than its group has
+    /// committed. `is_member` selects the consumers that have joined their group, or the others, which may never
+    /// commit.
     fn uncommitted_by<'a>(
         &self,
         group: &str,

@@ -1,7 +1,7 @@
-//! Recognises real programs that are set up wrongly, so that their trial tests nothing.
+//! Recognises misconfigured real programs, whose trials would test nothing.
 //!
-//! Programs also look up names and topics that they do not need. So a symptom counts only if it is unambiguous, or if the
-//! program has not got to work for a while, or at the end, if it leaves work unfinished.
+//! Programs also look up hosts and topics that they do not need. So a symptom counts only if it is unambiguous, if the
+//! program has not started working for a while, or if it leaves work unfinished at the end.
 
 use std::time::Duration;
 
@@ -17,16 +17,16 @@ use crate::programs::{Probe, Target};
 /// How long a program may look for brokers at a wrong address without trying a right one.
 const FINDS_BROKER_WITHIN: Duration = Duration::from_secs(10);
 
-/// The number of connections that a client must close after ApiVersions to show that it wants something else of a broker.
+/// A client that closes this many connections after ApiVersions evidently needs an API that the brokers lack.
 const ABANDONED_CONNECTIONS: usize = 6;
 
-/// The start of a process. It includes restarts while something that the program needs is not there yet.
+/// The time allowed for start-up, including restarts while a dependency is not available yet.
 const STARTS_WITHIN: Duration = Duration::from_secs(30);
 
 /// The time within which a program dies of a failed lookup that it does not retry.
 const DIES_WITHIN: Duration = Duration::from_secs(1);
 
-/// The words in which glibc, musl and the runtimes of Python, Java, Node.js and Go report an unknown host.
+/// The messages with which glibc, musl, Python, Java, Node.js and Go report an unknown host.
 const LOOKUP_ERRORS: [&str; 7] = [
     "Name or service not known",
     "Name does not resolve",
@@ -49,7 +49,8 @@ struct Suspect<'a> {
 }
 
 impl Progress {
-    /// Returns the first machine whose set-up error is certain by now, with that error. `is_final` is true when the trial waits no longer.
+    /// Returns the first machine that is certainly misconfigured, with a message. `is_final` is true once the trial has
+    /// stopped waiting.
     pub(crate) fn setup_error(
         &self,
         machines: &Machines,
@@ -90,13 +91,13 @@ impl Suspect<'_> {
         process.failure.is_some() || (process.has_exited && self.account.first_fault.is_none())
     }
 
-    /// Returns a wrong address or handshake.
+    /// Detects a wrong broker address or security protocol.
     fn of_connections(&self, probe: &Probe) -> Option<String> {
         if probe.uses_tls {
             return Some(handshake("TLS"));
         }
         let written = &self.progress.written;
-        // librdkafka gives up before the handshake if the brokers do not list it among their APIs.
+        // librdkafka disconnects before the SASL handshake if the brokers do not list that API.
         let gives_up = probe.closed >= ABANDONED_CONNECTIONS
             && (self.is_final || self.account.first_fault.is_none())
             && !written.has_metadata(self.node);
@@ -137,8 +138,8 @@ impl Suspect<'_> {
         group.is_none_or(|group| !group.undone.is_empty())
     }
 
-    /// Returns `host:port` if the program evidently takes the target for a broker. The name alone is evidence only if the
-    /// program has found no broker.
+    /// Returns `host:port` if the program evidently expects a broker at the target. The host name alone is evidence
+    /// only if the program has found no broker.
     fn as_broker(&self, target: &Target, is_lost: bool) -> Option<String> {
         let plan = self.plan();
         let host = &target.host;
@@ -158,7 +159,7 @@ impl Suspect<'_> {
             .then(|| format!("{host}:{}", port.unwrap_or(9092)))
     }
 
-    /// True if it has had the time for its start, and nothing can have delayed it.
+    /// True if its start-up time is over, and nothing can have delayed it.
     fn has_had_time(&self) -> bool {
         let began = self.program.first_failure.unwrap_or(self.program.process.started);
         let is_over = self.has_ended() && !self.machines.is_returning(self.node);
@@ -167,7 +168,7 @@ impl Suspect<'_> {
             && self.all_started()
     }
 
-    /// Returns a topic that never existed, if the program asked for it and does not get on with its work.
+    /// Detects a topic that never existed, if the program requested it and is making no progress.
     fn missing_topic(&self) -> Option<String> {
         let Suspect { account, node, program, .. } = *self;
         let is_idle = self.is_final && self.machines.is_up(node);
@@ -246,7 +247,7 @@ impl Suspect<'_> {
         nodes.all(|node| self.machines.status(node) != Some(Status::Waiting))
     }
 
-    /// Returns the unknown host of which a program has died at work, unless a fault came first or the plan expects it.
+    /// Detects a running program that died of an unknown host, unless a fault came first or the plan expects a failure.
     fn unknown_host(&self, probe: &Probe) -> Option<String> {
         let program = self.program;
         let (failed, message) = program.process.failure.as_ref().filter(|_| program.has_worked)?;
@@ -272,7 +273,7 @@ impl Suspect<'_> {
         ))
     }
 
-    /// Returns the failure of a program that dies at its start, unless a fault may be the reason or the plan expects it.
+    /// Detects a program that fails at start-up, unless a fault may be the reason or the plan expects a failure.
     fn of_start(&self) -> Option<String> {
         let process = &self.program.process;
         let (failed, message) = process.failure.as_ref().filter(|_| !self.program.has_worked)?;

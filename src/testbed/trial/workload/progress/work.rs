@@ -1,7 +1,7 @@
-//! Follows the work that real programs have in hand, and when they last made progress.
+//! Tracks the pending work of real programs, and when they last made progress.
 //!
-//! Progress is a record that a program receives or completes for the first time, and an acknowledged send of a producer.
-//! Printing, polling, and repeating the same work after a failure are not.
+//! Progress is a record that a program receives or completes for the first time, and an acknowledged send of a
+//! producer. Printing, polling, and repeating the same work after a failure are not.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -45,7 +45,7 @@ pub(super) struct GroupWork {
     originals: BTreeMap<RecordId, Place>,
 }
 
-/// The program of one machine, over all its starts.
+/// The state of one machine's program across restarts.
 #[derive(Default)]
 pub(super) struct Program {
     /// `None` for a producer.
@@ -55,7 +55,7 @@ pub(super) struct Program {
     pub has_worked: bool,
     pub has_sent: bool,
     pub first_failure: Option<Instant>,
-    /// The missing topics that it asked for before its first record. It evidently subscribes to them.
+    /// The nonexistent topics that it requested before its first record, to which it evidently subscribes.
     pub awaited_topics: Option<Vec<String>>,
     /// The longest time for which it held a record and completed none.
     pub longest_silence: Duration,
@@ -157,7 +157,7 @@ impl GroupWork {
         self.undone.contains(&self.original(place))
     }
 
-    /// Returns the input record for which a record stands: itself, unless it is a copy in a retry topic.
+    /// Returns the original of a record: the record itself, unless it is a copy in a retry topic.
     fn original(&self, place: &Place) -> Place {
         place.2.as_ref().and_then(|id| self.originals.get(id)).unwrap_or(place).clone()
     }
@@ -169,7 +169,7 @@ impl Program {
         !self.completed.is_empty()
     }
 
-    /// Notes a new process. Returns false if it only continues a crash loop.
+    /// Handles a restart. Returns false if it only continues a crash loop.
     fn start(&mut self, now: Instant) -> bool {
         let process = Process { started: now, ..Process::default() };
         let before = std::mem::replace(&mut self.process, process);
@@ -180,7 +180,7 @@ impl Program {
         before.failure.is_none() || before.has_progressed
     }
 
-    /// Returns true if the event is progress.
+    /// Applies an event, and returns true if it is progress.
     fn take(
         &mut self,
         client: &NodeName,
@@ -214,7 +214,8 @@ impl Program {
                 if *outcome != Outcome::Ok {
                     process.last_error = Some(now);
                 }
-                // A member's sends are progress as effects. Others, such as metrics, may never stop.
+                // A member's sends count as progress only through effects. Other sends, such as metrics, may never
+                // stop.
                 if group.is_none() && *outcome == Outcome::Ok {
                     process.last_active = now;
                     return true;
