@@ -129,7 +129,7 @@ impl Controller {
         self.decide(now, request.token, Decision { records, response }, effects);
     }
 
-    #[expect(clippy::type_complexity, reason = "each resource with what became of it, in order")]
+    #[expect(clippy::type_complexity, reason = "each resource with its result, in order")]
     fn alter(
         &self,
         asked: Vec<(ConfigResourceName, Result<ConfigChange, Refusal>)>,

@@ -48,7 +48,7 @@ impl Controller {
         };
         let Assigned { mut records, offline } = assigned;
         for (topic, index) in offline {
-            let topic = self.image.topic_by_id(topic).expect("it has the partition");
+            let topic = self.image.topic_by_id(topic).expect("the assignment found the topic");
             records.extend(self.isr_update(BrokerChange::Gone(id), topic, index));
         }
         let response = ControllerResponse::AssignReplicas(response);

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::prelude::*;
 
-/// The election that a request asks for (Kafka's `ElectionType`).
+/// The requested kind of election (Kafka's `ElectionType`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum ElectionType {
     Preferred,

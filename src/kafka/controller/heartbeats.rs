@@ -47,7 +47,7 @@ impl Heartbeats {
 
     /// Opens a session, or applies the registration's fencing to it.
     pub(crate) fn register(&mut self, now: Instant, broker: BrokerId, fenced: bool) {
-        // As in Kafka, a change that `touch` has already made resets the offset until the next heartbeat.
+        // As in Kafka, the offset is reset until the next heartbeat if `touch` has already applied this fencing state.
         let offset = match self.sessions.get(&broker) {
             Some(session) if session.fenced != fenced => session.metadata_offset,
             _ => None,

@@ -66,7 +66,7 @@ impl Controller {
             let message = "This server does not host this topic-partition.";
             return refuse(ResponseError::UnknownTopicOrPartition, message);
         };
-        let present = i32::try_from(topic.partitions.len()).expect("partitions are numbered so");
+        let present = i32::try_from(topic.partitions.len()).expect("partition indexes are i32");
         let added = check_count(&asked.name, present, asked.count)?;
         if let Some(chosen) = &asked.assignments
             && chosen.len() != added
@@ -161,7 +161,7 @@ fn check_count(topic: &str, present: i32, wanted: i32) -> Result<usize, Refusal>
     } else if wanted > MAX_PARTITIONS {
         format!("Number of partitions must be from 1 to {MAX_PARTITIONS}.")
     } else {
-        return Ok(usize::try_from(wanted - present).expect("more than there are"));
+        return Ok(usize::try_from(wanted - present).expect("the count increases"));
     };
     refuse(ResponseError::InvalidPartitions, problem)
 }

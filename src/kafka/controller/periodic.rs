@@ -37,7 +37,7 @@ impl Controller {
     pub fn handle_deadline(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         // Brokers are fenced one after the other, because each fencing must see the changes of the one before.
         while let Some(id) = self.heartbeats.stale(now) {
-            tracing::info!(broker = id.0, "broker fenced: its session has ended");
+            tracing::info!(broker = id.0, "broker fenced: its session has expired");
             self.heartbeats.fence(id);
             let mut records = Vec::new();
             if let Some(broker) = self.image.broker(id) {

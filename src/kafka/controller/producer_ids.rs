@@ -24,7 +24,7 @@ impl Controller {
         let response = AllocateProducerIdsResponse::default();
         let (records, response) = match self.allocate(broker, epoch) {
             Ok((first, record)) => {
-                let length = i32::try_from(PRODUCER_ID_BLOCK).expect("a thousand");
+                let length = i32::try_from(PRODUCER_ID_BLOCK).expect("the block size fits in i32");
                 let first = WireProducerId(first.0);
                 let response = response.with_producer_id_start(first);
                 (vec![record], response.with_producer_id_len(length))

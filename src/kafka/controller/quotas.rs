@@ -1,8 +1,8 @@
 //! Client quotas (`ClientQuotaControlManager`).
 
-// It has addresses, and no sockets.
 use std::collections::BTreeMap;
 
+// From `core`, because the determinism rules ban the standard library's networking module.
 use core::net::IpAddr;
 
 use kafka_protocol::messages::{

@@ -22,7 +22,11 @@ impl Controller {
                 (records, BrokerRegistrationResponse::default().with_broker_epoch(epoch.0))
             }
             Err((code, message)) => {
-                tracing::info!(broker = request.body.broker_id.0, message, "registration refused");
+                tracing::info!(
+                    broker = request.body.broker_id.0,
+                    message,
+                    "broker registration rejected"
+                );
                 let response = BrokerRegistrationResponse::default().with_broker_epoch(-1);
                 (Vec::new(), response.with_error_code(code.code()))
             }

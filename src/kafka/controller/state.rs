@@ -184,14 +184,20 @@ impl Controller {
         if let (Some(first), Some(last)) = (self.waiting.front(), self.waiting.back()) {
             let ends = (first.end, last.end);
             let is_waiting = committed < ends.0 && ends.0 <= ends.1 && ends.1 <= written;
-            assert!(is_waiting, "answers wait for {ends:?}, from {committed} to {written}");
+            assert!(is_waiting, "responses wait for {ends:?}, outside {committed}..={written}");
         }
         let mut brokers = 0;
         for broker in self.image.brokers() {
             brokers += 1;
             let fenced = self.heartbeats.is_fenced(broker.id);
-            assert!(fenced == Some(broker.fenced), "{broker:?} has a session with {fenced:?}");
-            assert!(self.registered_at.contains_key(&broker.id), "{broker:?} has no offset");
+            assert!(
+                fenced == Some(broker.fenced),
+                "{broker:?} has a session with fenced={fenced:?}"
+            );
+            assert!(
+                self.registered_at.contains_key(&broker.id),
+                "{broker:?} has no registration offset"
+            );
         }
         let sessions = self.heartbeats.len();
         let offsets = self.registered_at.len();

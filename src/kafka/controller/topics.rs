@@ -149,7 +149,7 @@ impl Controller {
         quota.take(partitions.len())?;
         let count = i32::try_from(partitions.len()).expect("within MAX_PARTITIONS");
         let factor = partitions.first().map_or(0, |partition| partition.replicas.len());
-        let factor = i16::try_from(factor).expect("given as one, or brokers that exist");
+        let factor = i16::try_from(factor).expect("an i16, or at most the broker count");
         let id = draw_id(random);
         let result = CreatableTopicResult::default()
             .with_name(topic.name.clone())

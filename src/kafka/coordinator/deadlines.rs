@@ -77,7 +77,7 @@ impl<K: Ord + Clone> Deadlines<K> {
     pub(crate) fn pop_due(&mut self, now: Instant) -> Option<K> {
         while self.queue.first().is_some_and(|(at, _)| *at <= now) {
             let (_, key) = self.queue.pop_first()?;
-            let times = self.times.get_mut(&key).expect("what is queued has its times");
+            let times = self.times.get_mut(&key).expect("every queued key is in `times`");
             if times.due <= now {
                 self.times.remove(&key);
                 return Some(key);

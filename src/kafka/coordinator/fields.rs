@@ -22,15 +22,15 @@ pub struct Record {
 /// Why a record of a coordinator's topic cannot be read.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum RecordError {
-    #[error("record ends too early")]
+    #[error("record is truncated")]
     CutOff,
-    #[error("record holds a length of {0}")]
+    #[error("record has the invalid length {0}")]
     Length(i64),
-    #[error("record holds text that is not UTF-8")]
+    #[error("record has a string that is not UTF-8")]
     NotText,
-    #[error("record holds {what} {value}, which is not known")]
+    #[error("record has the unknown {what} {value}")]
     Value { what: &'static str, value: i64 },
-    #[error("{what} of version {version} is not known")]
+    #[error("{what} has the unknown version {version}")]
     Version { what: &'static str, version: i16 },
 }
 
@@ -80,7 +80,7 @@ impl Writer {
             self.varint(text.len() + 1);
         } else {
             let length = i16::try_from(text.len());
-            self.bytes.put_i16(length.expect("requests with longer texts are refused"));
+            self.bytes.put_i16(length.expect("requests with longer strings are rejected"));
         }
         self.bytes.put_slice(text.as_bytes());
     }

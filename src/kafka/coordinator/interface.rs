@@ -76,7 +76,8 @@ pub enum Effect<R, T> {
     Do(T),
 }
 
-/// A coordinator as the broker drives it. Requests are methods of the coordinators themselves.
+/// The part of a coordinator that the broker drives generically. Request handlers are inherent methods of each
+/// coordinator.
 pub trait Coordinator: Send + Sized + 'static {
     /// The response type for all of its requests.
     type Response: Send + 'static;

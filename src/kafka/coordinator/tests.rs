@@ -122,7 +122,7 @@ impl<K: Kind> Driver<K> {
         for effect in effects {
             match effect {
                 Effect::Reply { request, response } => {
-                    let who = self.asked.remove(&request).expect("a request is answered once");
+                    let who = self.asked.remove(&request).expect("one response per request");
                     self.told.push(format!("{who} <- {}", self.kind.answered(&who, &response)));
                 }
                 Effect::Append { append, content } => {

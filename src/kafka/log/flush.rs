@@ -45,7 +45,8 @@ pub(super) struct FlushState {
     /// Flushes in progress. Their files are not durable yet, so a later flush syncs them too.
     in_flight: SortedMap<u64, Work>,
     next_id: u64,
-    /// Set while a flush replaces `leader-epoch-checkpoint`; two at a time would undo each other.
+    /// Held while a flush replaces `leader-epoch-checkpoint`, because two concurrent replacements could overwrite each
+    /// other.
     epochs_in_flight: Weak<UnderWay>,
     /// All records before it are synced, but `leader-epoch-checkpoint` may still lack some of their epochs.
     synced: Offset,

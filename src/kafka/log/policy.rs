@@ -58,7 +58,7 @@ pub enum TruncationFsync {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FirstSequenceOnEmptyState {
-    /// Any. The second batch may arrive first, and the log then rejects the first. 2.5 (KIP-360) to 4.4.
+    /// Any sequence. If a producer's second batch arrives first, the log then rejects its first. 2.5 (KIP-360) to 4.4.
     #[default]
     Any,
     /// 0, if the log never held a record. Otherwise any, because the producer's records and state may have been
@@ -78,9 +78,8 @@ pub enum HighWatermarkCheckpoint {
     /// The value in `replication-offset-checkpoint`.
     #[default]
     Kept,
-    /// The log's start, because the task that writes the checkpoint began before the partitions were loaded, and left
-    /// them out. Before 0.8 for every partition (KAFKA-769), before 0.8.2 for those whose leader was down at the start
-    /// (KAFKA-1647).
+    /// The log start offset, because the checkpoint task ran before the partitions were loaded and omitted them. Before
+    /// 0.8 for every partition (KAFKA-769), and before 0.8.2 for those whose leader was down at startup (KAFKA-1647).
     ResetAtStart,
 }
 

@@ -61,7 +61,7 @@ impl Slice {
     }
 
     /// Returns the length in bytes, never 0.
-    #[expect(clippy::len_without_is_empty, reason = "an empty slice is none")]
+    #[expect(clippy::len_without_is_empty, reason = "a slice is never empty")]
     pub fn len(&self) -> usize {
         self.len
     }

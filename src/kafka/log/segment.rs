@@ -136,7 +136,7 @@ impl Segment {
         Self::open_at(disk, paths_of(dir, base), base, config, now)
     }
 
-    /// Creates a segment whose files' names end in `ending`, next to a segment with the same base.
+    /// Creates a segment with the temporary suffix `ending`, alongside an existing segment with the same base offset.
     pub(crate) fn create_beside(
         disk: &dyn Disk,
         dir: &str,

@@ -222,7 +222,7 @@ impl Image {
         if self.broker(id).is_none_or(|broker| broker.epoch != epoch) {
             return;
         }
-        let broker = Arc::make_mut(&mut self.brokers).get_mut(&id).expect("seen above");
+        let broker = Arc::make_mut(&mut self.brokers).get_mut(&id).expect("checked above");
         let broker = Arc::make_mut(broker);
         broker.fenced = change.fenced.unwrap_or(broker.fenced);
         broker.in_controlled_shutdown |= change.enters_controlled_shutdown;

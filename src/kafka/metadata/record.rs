@@ -168,18 +168,18 @@ impl ConfigResource {
 /// Why a record of the metadata log cannot be read.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum RecordError {
-    #[error("metadata record ends too early")]
+    #[error("metadata record is truncated")]
     CutOff,
-    #[error("metadata record has frame version {0}")]
+    #[error("metadata record has the unknown frame version {0}")]
     FrameVersion(u32),
-    #[error("metadata record of type {kind} in version {version} is not known")]
+    #[error("metadata record has the unknown type {kind} or version {version}")]
     Unknown { kind: u32, version: u32 },
-    #[error("metadata record holds text that is not UTF-8")]
+    #[error("metadata record has a string that is not UTF-8")]
     NotText,
-    #[error("metadata record says {value} where {field} is meant")]
+    #[error("metadata record has the invalid value {value} for {field}")]
     Value { field: &'static str, value: i8 },
-    #[error("metadata record gives a partition the leader epoch {0}")]
+    #[error("metadata record has the invalid leader epoch {0}")]
     LeaderEpoch(i32),
-    #[error("metadata record is followed by {0} stray bytes")]
+    #[error("metadata record has {0} trailing bytes")]
     Stray(usize),
 }

@@ -98,7 +98,7 @@ impl ElectionState {
 
 /// Converts a number that [`number`] has checked.
 fn int(number: i64) -> i32 {
-    i32::try_from(number).expect("a number of quorum-state was checked when it was read")
+    i32::try_from(number).expect("the range was checked during parsing")
 }
 
 fn number(

@@ -132,8 +132,8 @@ impl Quorum {
         }
     }
 
-    /// Checks that the request is for this replica, as `isValidVoterKey` does. It is not if the address belonged to
-    /// another node, or if this node's disk was replaced.
+    /// Checks that the request is addressed to this replica, as `isValidVoterKey` does. This fails if the address used
+    /// to belong to another node, or if this node's disk was replaced.
     pub(super) fn check_meant_for_us(&self, voter: Option<ReplicaKey>) -> Result<(), Refusal> {
         match voter {
             Some(voter) if !voter.admits(self.config.local) => {

@@ -16,7 +16,7 @@ impl Jitter {
     /// Scales the jitter to `0..bound`.
     pub(super) fn below(self, bound: u64) -> u64 {
         let scaled = (u128::from(self.0) * u128::from(bound)) >> 32;
-        u64::try_from(scaled).expect("a part of a u64")
+        u64::try_from(scaled).expect("less than `bound`")
     }
 
     pub(super) fn of(self, bound: Duration) -> Duration {
@@ -245,7 +245,7 @@ impl Quorum {
     fn check_invariants(&self, log: &dyn QuorumLog) {
         let election = self.election;
         let persisted = self.persisted;
-        assert!(election == persisted, "{election:?} applies, but {persisted:?} is persisted");
+        assert!(election == persisted, "{election:?} is current, but {persisted:?} is persisted");
         let known = match &self.role {
             Role::Leader(_) | Role::Resigned(_) => Some(self.config.local.id),
             Role::Follower(follower) => Some(follower.leader),

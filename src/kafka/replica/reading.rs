@@ -50,8 +50,8 @@ pub struct OffsetBound {
 }
 
 impl Replica {
-    /// Handles a follower's new fetch. Its offset is the end of the follower's log, so the ISR may grow and the high
-    /// watermark rise.
+    /// Handles a follower's fetch. The fetch offset is its log end offset, so this may expand the ISR and advance the
+    /// high watermark.
     pub fn handle_fetch(
         &mut self,
         context: ReplicaContext<'_>,

@@ -93,7 +93,7 @@ impl Replica {
         let before = self.partition_epoch();
         let known = self.leader_epoch;
         let next = metadata.leader_epoch;
-        assert!(known <= next, "the leader epoch falls from {known} to {next}");
+        assert!(known <= next, "the leader epoch decreased from {known} to {next}");
         if metadata.leader == Some(self.config.broker) {
             self.lead(context, metadata, effects);
         } else {
@@ -102,7 +102,7 @@ impl Replica {
         self.partition_epoch = metadata.partition_epoch;
         self.leader_epoch = metadata.leader_epoch;
         let after = self.partition_epoch();
-        assert!(before <= after, "the partition epoch falls from {before} to {after}");
+        assert!(before <= after, "the partition epoch decreased from {before} to {after}");
         self.check_invariants();
     }
 
@@ -114,7 +114,10 @@ impl Replica {
             Role::Leader(leader) => {
                 leader.check_invariants();
                 let earlier = &self.unanswered;
-                assert!(earlier.is_none(), "the leader of {known} does not know of {earlier:?}");
+                assert!(
+                    earlier.is_none(),
+                    "the leader in epoch {known} did not inherit {earlier:?}"
+                );
                 leader.epoch()
             }
             Role::Follower(follower) => {
@@ -122,7 +125,7 @@ impl Replica {
                 follower.epoch()
             }
         };
-        assert!(epoch == known, "a role of leader epoch {epoch} in leader epoch {known}");
+        assert!(epoch == known, "the role has leader epoch {epoch}, expected {known}");
     }
 
     fn lead(

@@ -28,7 +28,10 @@ pub trait Player: Sized {
         if played.lines().ne(lines) {
             // `expect-test` corrupts a source file if it rewrites the same transcript twice.
             let is_first = DIFFERENT.lock().is_ok_and(|mut known| known.insert(script.to_owned()));
-            assert!(is_first, "this opening differs, as another test shows:\n{played}");
+            assert!(
+                is_first,
+                "this shared transcript differs; another test shows the diff:\n{played}"
+            );
             transcript.assert_eq(&played);
         }
         self

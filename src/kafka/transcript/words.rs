@@ -28,5 +28,5 @@ pub fn error_name(code: i16) -> String {
 /// The inverse of [`error_name`].
 pub fn error_named(name: &str) -> ResponseError {
     let mut known = (-1..140).filter_map(ResponseError::try_from_code);
-    known.find(|error| error_name(error.code()) == name).expect("an error of Kafka's")
+    known.find(|error| error_name(error.code()) == name).expect("a Kafka error name")
 }

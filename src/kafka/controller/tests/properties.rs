@@ -285,7 +285,7 @@ impl Bench {
         let (end, mut effects) = (Offset(self.committed as i64), Vec::new());
         self.controller().handle_committed(end, &mut effects);
         self.take(effects);
-        assert!(self.open.is_empty(), "what is committed is answered");
+        assert!(self.open.is_empty(), "committed requests have a response");
     }
 
     /// Replaces the controller; records that were not committed are lost.
@@ -294,9 +294,9 @@ impl Bench {
         self.controller.take().expect("it leads").resign(&mut effects);
         for effect in effects {
             let Effect::Reply { request, .. } = effect else { panic!("it resigns") };
-            assert!(self.open.remove(&request), "answered once");
+            assert!(self.open.remove(&request), "one response each");
         }
-        assert!(self.open.is_empty(), "all were told");
+        assert!(self.open.is_empty(), "every request has a response");
         self.log.truncate(self.committed);
         self.image = Image::default();
         for record in &self.log {
@@ -317,9 +317,9 @@ impl Bench {
                     }
                 }
                 Effect::Reply { request, .. } => {
-                    assert!(self.open.remove(&request), "answered once");
+                    assert!(self.open.remove(&request), "one response each");
 
-                    assert_eq!(self.committed, self.log.len(), "only what is committed is told");
+                    assert_eq!(self.committed, self.log.len(), "a response before the commit");
                 }
             }
         }

@@ -241,7 +241,7 @@ impl GroupCoordinator {
     ) {
         let append = self.writes.begin(write);
         self.deadlines.set(Deadline::Append(append), now.instant + self.config.commit_timeout);
-        let pending = self.writes.get_mut(append).expect("an append just begun is under way");
+        let pending = self.writes.get_mut(append).expect("the append was just begun");
         pending.replies.extend(reply);
         effects.push(Effect::Append { append, content });
     }

@@ -45,7 +45,7 @@ pub struct GroupCoordinator {
 }
 
 impl GroupCoordinator {
-    /// Returns a coordinator without groups. It replays its partition next.
+    /// Creates an empty coordinator, ready to replay its partition.
     pub fn new(config: GroupConfig) -> Self {
         GroupCoordinator {
             config,
@@ -98,7 +98,7 @@ impl GroupCoordinator {
             sessions.extend(members.map(|it| Deadline::Member(id.clone(), it.id.clone())));
         }
         let endless = sessions.iter().any(|session| !self.deadlines.contains(session));
-        assert!(!endless, "group {id} has a member whose session never ends");
+        assert!(!endless, "group {id} has a member without a session deadline");
     }
 
     /// Fails the requests that wait for an append, so that clients retry. Changes of classic groups are abandoned.

@@ -121,7 +121,7 @@ impl Group {
         let fixed = self.static_members.len();
         assert!(fixed <= count, "group {id} has {fixed} static members of {count}");
         let both = self.pending_joins.iter().find(|member| members.contains_key(*member));
-        assert!(both.is_none(), "group {id} has {both:?} as a member, and waits for it to join");
+        assert!(both.is_none(), "group {id} has {both:?} both as a member and as pending");
     }
 
     /// Restores a group from the log; a generation with members is stable.

@@ -66,7 +66,7 @@ impl GroupCoordinator {
             self.groups.insert(group.clone(), Group::new(group.clone(), now));
         }
         let mut turn =
-            self.turn(group.as_str(), now, effects).expect("it is there or was just made");
+            self.turn(group.as_str(), now, effects).expect("the group exists or was just created");
         turn.join(request, new_member);
         if is_new_group {
             turn.write_new_group(now);

@@ -92,7 +92,7 @@ impl GroupCoordinator {
     pub(super) fn forget_group(&mut self, id: &GroupId) {
         self.consumer_groups.remove(id);
         if self.groups.get(id).is_some_and(|group| group.state == GroupState::Empty) {
-            let group = self.groups.remove(id).expect("it was just looked at");
+            let group = self.groups.remove(id).expect("checked above");
             for member in group.pending_joins {
                 self.deadlines.cancel(&Deadline::Session(id.clone(), member));
             }

@@ -39,7 +39,8 @@ impl Member {
         self.protocols.iter().any(|known| &*known.name == protocol)
     }
 
-    /// Returns the member's metadata for a protocol; empty if it does not support it, which the vote excludes.
+    /// Returns the member's metadata for a protocol. It is empty for an unsupported protocol, which the group never
+    /// selects.
     pub(super) fn metadata(&self, protocol: &str) -> Bytes {
         let known = self.protocols.iter().find(|known| &*known.name == protocol);
         known.map(|known| known.metadata.clone()).unwrap_or_default()

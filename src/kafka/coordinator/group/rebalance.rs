@@ -1,4 +1,4 @@
-//! Rebalances: the wait for members, the leader's election, the next generation.
+//! Rebalances: waiting for members to join, electing the leader, and starting the next generation.
 
 use super::{
     GroupResponse, GroupState,
@@ -114,7 +114,7 @@ impl Turn<'_> {
         let ids: Vec<MemberId> = self.group.members.keys().cloned().collect();
         for id in &ids {
             let response = self.join_response(id);
-            let member = self.group.members.get_mut(id).expect("nobody left since");
+            let member = self.group.members.get_mut(id).expect("no member was removed");
             let is_new = std::mem::take(&mut member.is_new);
             if let Some(request) = member.awaiting_join.take() {
                 self.reply(request, GroupResponse::Join(response));

@@ -74,7 +74,7 @@ impl Turn<'_> {
         request: RequestToken,
         response: GroupResponse,
     ) {
-        let pending = self.writes.get_mut(append).expect("an append just begun is under way");
+        let pending = self.writes.get_mut(append).expect("the append was just begun");
         pending.replies.push(Deferred::promise(request, response));
     }
 

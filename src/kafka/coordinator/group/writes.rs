@@ -105,7 +105,8 @@ impl Write {
             Write::StaticRejoin(rejoin) => rejoin.group.as_str() == group,
             Write::ShareGroup(change) => change.id.as_str() == group,
             Write::Commit(commit) => commit.group.as_str() == group,
-            // Until the end of the transaction its offsets are pending, which keeps them and their groups.
+            // Until the transaction ends its offsets are pending, which already protects them and their groups from
+            // expiry.
             Write::EndTransaction { .. } => false,
             Write::Tombstones { groups, offsets } => {
                 groups.iter().any(|own| own.as_str() == group)

@@ -86,7 +86,7 @@ pub struct ShareCoordinator {
 }
 
 impl ShareCoordinator {
-    /// Returns a coordinator without states. It replays its partition next.
+    /// Creates an empty coordinator, ready to replay its partition.
     pub fn new(config: ShareConfig) -> Self {
         ShareCoordinator {
             config,
@@ -349,8 +349,8 @@ impl Coordinator for ShareCoordinator {
         result: Result<(), ResponseError>,
         effects: &mut Effects<Self>,
     ) {
-        let mut pending = self.pending.pop_front().expect("the append is under way");
-        assert_eq!(pending.append, append, "appends end in their order");
+        let mut pending = self.pending.pop_front().expect("a completed append was in flight");
+        assert_eq!(pending.append, append, "appends complete in order");
         pending.answer(result.map_err(client_error), effects);
         if result.is_err() {
             self.prunes_after = None;

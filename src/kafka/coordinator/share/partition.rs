@@ -228,7 +228,7 @@ impl SharePartition {
         }
         for (first, end, how) in parts {
             for index in self.split_at(first)..self.split_at(end) {
-                let lock = self.runs[index].lock().cloned().expect("the member holds them");
+                let lock = self.runs[index].lock().cloned().expect("check_held verified the lock");
                 self.runs[index].status = match how {
                     None => {
                         Status::Acquired(Lock { until: now + self.config.lock_duration, ..lock })

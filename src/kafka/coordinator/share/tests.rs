@@ -97,7 +97,7 @@ fn a_lock_runs_out_unless_it_is_renewed() {
     assert_eq!(bench.share.next_deadline(), Some(at(50)));
     assert_eq!(bench.fetch(30, "b", 1, false), [(5, 9, 2)]);
     assert_eq!(bench.say(31, "a", (0, 9), ACCEPT), Err(ResponseError::InvalidRecordState));
-    assert_eq!(bench.say(31, "a", (0, 4), ACCEPT), Ok(()), "the refused request changed nothing");
+    assert_eq!(bench.say(31, "a", (0, 4), ACCEPT), Ok(()), "the rejected request changed nothing");
 }
 
 #[test]

@@ -48,7 +48,7 @@ impl Transaction {
         Transaction { metadata, is_appending: false, unsent, refusals: SortedMap::new() }
     }
 
-    /// True if the next state is determined already (`pendingTransitionInProgress`).
+    /// True while a state transition is in progress (`pendingTransitionInProgress`).
     pub(super) fn is_busy(&self) -> bool {
         self.is_appending || self.metadata.state.prepared().is_some()
     }
@@ -100,7 +100,7 @@ pub struct TransactionCoordinator {
 }
 
 impl TransactionCoordinator {
-    /// Returns a coordinator without transactional ids. It replays its partition next.
+    /// Creates an empty coordinator, ready to replay its partition.
     pub fn new(
         config: TransactionConfig,
         policy: TransactionPolicy,
@@ -209,7 +209,7 @@ impl TransactionCoordinator {
         effects: &mut Vec<Effect>,
     ) {
         let Change { id, next, reason, answer } = change;
-        let transaction = self.transactions.get_mut(&id).expect("an id stays while it changes");
+        let transaction = self.transactions.get_mut(&id).expect("an id is kept during its append");
         if let Err(error) = result {
             transaction.is_appending = false;
             if transaction.metadata.is_new() {

@@ -5,7 +5,7 @@ use crate::prelude::*;
 
 /// The epoch of a transactional id without a record.
 const NO_EPOCH: ProducerEpoch = ProducerEpoch(-1);
-/// The last epoch that a producer gets. The coordinator keeps the next one for itself, to fence the producer.
+/// The highest epoch given to a producer. The next one is reserved for fencing it.
 pub(super) const LAST_EPOCH: ProducerEpoch = ProducerEpoch(i16::MAX - 1);
 /// Means no timeout, for a transaction that an external two-phase commit coordinator decides (KIP-939).
 pub(super) const NO_TIMEOUT_MS: i32 = i32::MAX;

@@ -77,7 +77,7 @@ pub(super) fn decode(
     Ok(Some((id, value.map(decode_value).transpose()?)))
 }
 
-/// Returns the producer and the outcome of a transaction, if this record is the one that decides it.
+/// Decodes a PrepareCommit or PrepareAbort record into its id, producer and outcome; `None` for any other record.
 pub fn decided(
     key: Bytes,
     value: Bytes,

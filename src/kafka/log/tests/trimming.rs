@@ -83,7 +83,8 @@ fn a_log_of_old_records_is_emptied_but_keeps_its_offsets() {
 fn retention_deletes_segments_by_size() {
     let size = batch(&[b"x"]).len() as u64;
     let mut log = filled(TopicConfig { retention_bytes: Some(5 * size), ..rolling() });
-    // Ten batches are five too many: three of them go with the first segment, and the next segment would make six.
+    // The log is five batches over its limit. Deleting the first segment removes three; deleting the next would remove
+    // six.
     assert_eq!(log.retain(WallTime(0)).unwrap(), [Offset(0)]);
 }
 

@@ -25,8 +25,7 @@ impl MetadataRecord {
         out.freeze()
     }
 
-    /// Returns the record's type and version: those of Kafka 4.0's metadata version, or older ones if its controller
-    /// uses them.
+    /// Returns the record's type and version, as Kafka 4.0's controller writes them.
     fn kind_and_version(&self) -> (u32, u32) {
         match self {
             MetadataRecord::RegisterBroker(_) => (kind::REGISTER_BROKER, 3),

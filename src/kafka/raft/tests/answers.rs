@@ -72,7 +72,7 @@ fn committed_records_are_never_truncated() {
     assert!(refused.contains(&Effect::Halt(fault)), "{refused:?}");
 }
 
-/// A power loss came after the snapshot was complete; the log, which has a later epoch, remained.
+/// A power loss hit after the snapshot was complete but before it replaced the log, which has a later epoch.
 #[test]
 fn a_snapshot_that_is_complete_already_takes_the_place_of_the_log_at_once() {
     let mut follower = Follower::new();

@@ -36,7 +36,7 @@ fn standing(standing: &Standing) -> String {
 
 pub fn response(response: &Response) -> String {
     match response {
-        Response::Refused(error) => format!("refused: {error:?}"),
+        Response::Refused(error) => format!("rejected: {error:?}"),
         Response::Vote { standing: it, granted } => {
             format!("{}, {}", if *granted { "granted" } else { "not granted" }, standing(it))
         }

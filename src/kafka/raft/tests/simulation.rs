@@ -337,7 +337,7 @@ fn committing_before_an_own_record_loses_committed_records() {
     }
 }
 
-/// Figure 8 of the Raft paper, which needs no off-by-one error, so that the rule of 2.8 survives the same seed.
+/// Figure 8 of the Raft paper. It does not rely on the off-by-one error, so the rule of 2.8 survives the same seed.
 #[test]
 fn committing_records_of_any_epoch_loses_more() {
     let under = |commit_rule| QuorumPolicies { commit_rule, ..QuorumPolicies::default() };

@@ -56,8 +56,8 @@ impl Story {
                     assert!(world.append(node(at)), "{at} may not append");
                 }
             }
-            ["sever", at] => world.nodes[node(at)].severed = [true; 2],
-            ["mend", at] => world.nodes[node(at)].severed = [false; 2],
+            ["isolate", at] => world.nodes[node(at)].severed = [true; 2],
+            ["heal", at] => world.nodes[node(at)].severed = [false; 2],
             ["power-loss", nodes @ ..] => nodes.iter().for_each(|at| world.crash(node(at), 0)),
             ["kill", nodes @ ..] => nodes.iter().for_each(|at| world.crash(node(at), usize::MAX)),
             ["snapshot", at] => {
@@ -139,12 +139,12 @@ fn a_split_vote_is_followed_by_another_election() {
 #[test]
 fn a_deposed_leader_truncates_what_nobody_has() {
     let script = "
-        sever 1
+        isolate 1
         append 1 2
         run 3600
         logs
         append 2 1
-        mend 1
+        heal 1
         run 3000
         logs";
     insta::assert_snapshot!(led_by_1(script));
@@ -175,10 +175,10 @@ fn votes_and_epochs_survive_the_loss_of_all_power() {
 #[test]
 fn a_voter_that_was_cut_off_does_not_disturb_the_others() {
     let script = "
-        sever 3
+        isolate 3
         run 10000
         logs
-        mend 3
+        heal 3
         run 4000
         logs";
     insta::assert_snapshot!(led_by_1(script));
@@ -189,10 +189,10 @@ fn without_pre_vote_a_voter_that_was_cut_off_disturbs_the_others() {
     let script = "
         start 1 2 3
         run 1100
-        sever 3
+        isolate 3
         run 10000
         logs
-        mend 3
+        heal 3
         run 4000
         logs";
     insta::assert_snapshot!(three(0, without_pre_vote(), script));
@@ -210,10 +210,10 @@ fn a_leader_without_fetches_from_a_majority_resigns() {
 #[test]
 fn a_resigning_leader_names_its_successor() {
     let script = "
-        sever 2
+        isolate 2
         append 1 1
         run 100
-        mend 2
+        heal 2
         resign 1
         run 100
         logs";

@@ -36,7 +36,7 @@ fn answer(quorum: &mut Quorum, log: &MemoryLog, request: VoteRequest) -> String 
         Effect::Answer { response, .. } => Some(show::response(response)),
         _ => None,
     });
-    told.expect("a vote request is answered at once")
+    told.expect("Vote gets an immediate response")
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn requests_for_others_are_refused() {
     let (mut quorum, log) = replica(key(1), None, None);
     let request = vote(key(2), 6, (1, 4), Ballot::Vote);
     let other = VoteRequest { cluster_id: Some("d".into()), ..request.clone() };
-    assert_eq!(answer(&mut quorum, &log, other), "refused: InconsistentClusterId");
+    assert_eq!(answer(&mut quorum, &log, other), "rejected: InconsistentClusterId");
     let wiped = ReplicaKey::new(BrokerId(1), uuid::Uuid::from_u128(77));
     let other = VoteRequest { voter: Some(wiped), ..request.clone() };
     let told = answer(&mut quorum, &log, other);

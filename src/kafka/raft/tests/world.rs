@@ -365,7 +365,7 @@ impl World {
     }
 
     fn answer(&mut self, at: usize, token: RequestToken, response: Response) {
-        let asker = self.nodes[at].asked.remove(&token).expect("a request is answered once");
+        let asker = self.nodes[at].asked.remove(&token).expect("one response per request");
         let Asker { node: to, life, correlation, ballot } = asker;
         if let (Response::Vote { granted: true, .. }, Some((epoch, candidate))) =
             (&response, ballot)

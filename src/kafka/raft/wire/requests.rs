@@ -24,9 +24,9 @@ use crate::prelude::*;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum Unfit {
-    #[error("message is not about exactly one partition")]
+    #[error("message does not name exactly one partition")]
     NotOnePartition,
-    #[error("message is about another partition than that of the metadata log")]
+    #[error("message names a partition other than the metadata partition")]
     OtherPartition,
     #[error("{0} is out of range")]
     OutOfRange(&'static str),

@@ -35,7 +35,7 @@ fn standing(error: i16, epoch: i32, leader: WireBroker) -> Standing {
 }
 
 fn mixed_up(response: &Response, wanted: &str) -> ! {
-    panic!("{response:?} is no answer to a {wanted}")
+    panic!("{response:?} is not a response to {wanted}")
 }
 
 /// Converts a Vote response to Kafka's message.

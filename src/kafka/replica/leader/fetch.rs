@@ -131,7 +131,7 @@ impl Leader {
             // The fetch has a stale broker epoch: it was sent before the follower restarted.
             return Err(ResponseError::NotLeaderOrFollower);
         }
-        let remote = self.remotes.get_mut(&fetch.follower).expect("a fetch was checked");
+        let remote = self.remotes.get_mut(&fetch.follower).expect("check_fetch found the follower");
         let start_before = remote.log_start;
         let end_before = remote.log_end;
         remote.fetched(progress(context, fetch, broker_epoch));
@@ -140,7 +140,8 @@ impl Leader {
         if end != end_before {
             self.maybe_increment_high_watermark(context, effects);
         }
-        // The low watermark rises with a live follower's log start, unless another replica's is as low.
+        // A live follower's log start offset has advanced. That raises the low watermark unless another replica's is as
+        // low.
         let rises = alive.is_some() && start_before < fetch.log_start;
         if rises && start_before < self.low_watermark(context) {
             effects.push(Effect::LowWatermarkMoved);

@@ -22,7 +22,7 @@ impl Leader {
     ) {
         let seen = self.seen_high_watermark;
         let known = context.log.high_watermark();
-        assert!(seen <= known, "a leader's high watermark fell from {seen} to {known}");
+        assert!(seen <= known, "a leader's high watermark decreased from {seen} to {known}");
         self.seen_high_watermark = known;
         if self.is_under_min_isr(context) && self.policy.under_min_isr == UnderMinIsr::Holds {
             return;

@@ -8,27 +8,27 @@ fn a_write_is_committed_once_the_whole_isr_fetches_past_it() {
     cluster().plays(expect![[r#"
         produce b0
         fetch b1
-            b1 asks: fetch from 0 (epoch 0)
-            b1 is told: a0 with high watermark 0
+            b1 sends: fetch from 0 (epoch 0)
+            b1 receives: a0 with high watermark 0
             b1: appends a0
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
+            b2 sends: fetch from 0 (epoch 0)
             b0: low watermark moved
-            b2 is told: a0 with high watermark 0
+            b2 receives: a0 with high watermark 0
             b2: appends a0
         fetch b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
         fetch b2
-            b2 asks: fetch from 1 after epoch 0 (epoch 0)
+            b2 sends: fetch from 1 after epoch 0 (epoch 0)
             b0: high watermark 1
             b0: a acknowledged
-            b2 is told: nothing with high watermark 0
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         fetch b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 1
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 1
             b1: appends nothing
             b1: high watermark 1
         logs
@@ -49,12 +49,12 @@ fn a_former_leader_truncates_records_that_its_successor_lacks() {
             b0: follows b1 in epoch 1
         produce b1
         fetch b0
-            b0 asks: fetch from 2 after epoch 0 (epoch 1)
-            b0 is told: diverging: epoch 0 ends at 1
+            b0 sends: fetch from 2 after epoch 0 (epoch 1)
+            b0 receives: diverging: epoch 0 ends at 1
             b0: truncates to 1
         fetch b0
-            b0 asks: fetch from 1 after epoch 0 (epoch 1)
-            b0 is told: c1 with high watermark 0
+            b0 sends: fetch from 1 after epoch 0 (epoch 1)
+            b0 receives: c1 with high watermark 0
             b0: appends c1
         logs
             b0 0:  | a0 c1
@@ -83,16 +83,16 @@ fn logs_that_diverge_twice_are_truncated_in_two_steps() {
             b0: follows b1 in epoch 3
         produce b1
         fetch b0
-            b0 asks: fetch from 4 after epoch 2 (epoch 3)
-            b0 is told: diverging: epoch 1 ends at 2
+            b0 sends: fetch from 4 after epoch 2 (epoch 3)
+            b0 receives: diverging: epoch 1 ends at 2
             b0: truncates to 3
         fetch b0
-            b0 asks: fetch from 3 after epoch 0 (epoch 3)
-            b0 is told: diverging: epoch 0 ends at 1
+            b0 sends: fetch from 3 after epoch 0 (epoch 3)
+            b0 receives: diverging: epoch 0 ends at 1
             b0: truncates to 1
         fetch b0
-            b0 asks: fetch from 1 after epoch 0 (epoch 3)
-            b0 is told: d1 f3 with high watermark 0
+            b0 sends: fetch from 1 after epoch 0 (epoch 3)
+            b0 receives: d1 f3 with high watermark 0
             b0: appends d1 f3
         logs
             b0 0:  | a0 d1 f3
@@ -112,18 +112,18 @@ fn a_leader_that_missed_an_epoch_asks_nobody_but_its_followers() {
             b1: follows b0 in epoch 2
             b2: follows b0 in epoch 2
         fetch b1 b2
-            b1 asks: fetch from 1 after epoch 0 (epoch 2)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 1 after epoch 0 (epoch 2)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
-            b2 asks: fetch from 1 after epoch 0 (epoch 2)
+            b2 sends: fetch from 1 after epoch 0 (epoch 2)
             b0: high watermark 1
             b0: low watermark moved
             b0: a acknowledged
-            b2 is told: nothing with high watermark 0
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         fetch b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 2)
-            b1 is told: nothing with high watermark 1
+            b1 sends: fetch from 1 after epoch 0 (epoch 2)
+            b1 receives: nothing with high watermark 1
             b1: appends nothing
             b1: high watermark 1
     "#]]);
@@ -138,8 +138,8 @@ fn a_follower_without_a_leader_does_not_fetch() {
         fence b0
         see b1
             b1: has no leader in epoch 1
-        ask b1
-            b1 asks: nothing
+        send b1
+            b1 sends: nothing
         isr
             leader none ISR [] ELR [b0 b2]
         unfence b1
@@ -148,7 +148,7 @@ fn a_follower_without_a_leader_does_not_fetch() {
         see b1 b2
             b2: has no leader in epoch 1
         fetch b2
-            b2 asks: nothing
+            b2 sends: nothing
     "#]]);
 }
 
@@ -160,15 +160,15 @@ fn an_unclean_leader_cuts_the_logs_of_the_others() {
         see b0 b1 b2
         produce b0
         fetch b1
-            b1 asks: fetch from 0 (epoch 0)
+            b1 sends: fetch from 0 (epoch 0)
             b0: low watermark moved
-            b1 is told: a0 with high watermark 0
+            b1 receives: a0 with high watermark 0
             b1: appends a0
         fetch b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
             b0: high watermark 1
             b0: a acknowledged
-            b1 is told: nothing with high watermark 0
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
         logs
             b0 0: a0 |
@@ -188,33 +188,33 @@ fn an_unclean_leader_cuts_the_logs_of_the_others() {
 fn a_restarted_broker_begins_at_its_checkpoint() {
     cluster().with_one_record_fetched().plays(expect![[r#"
         fetch b1 b2
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
-            b2 asks: fetch from 1 after epoch 0 (epoch 0)
+            b2 sends: fetch from 1 after epoch 0 (epoch 0)
             b0: high watermark 1
             b0: a acknowledged
-            b2 is told: nothing with high watermark 0
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         checkpoint b0
         produce b0
         fetch b1 b2
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
-            b1 is told: b0 with high watermark 1
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
+            b1 receives: b0 with high watermark 1
             b1: appends b0
             b1: high watermark 1
-            b2 asks: fetch from 1 after epoch 0 (epoch 0)
-            b2 is told: b0 with high watermark 1
+            b2 sends: fetch from 1 after epoch 0 (epoch 0)
+            b2 receives: b0 with high watermark 1
             b2: appends b0
             b2: high watermark 1
         fetch b1 b2
-            b1 asks: fetch from 2 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 1
+            b1 sends: fetch from 2 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 1
             b1: appends nothing
-            b2 asks: fetch from 2 after epoch 0 (epoch 0)
+            b2 sends: fetch from 2 after epoch 0 (epoch 0)
             b0: high watermark 2
             b0: b acknowledged
-            b2 is told: nothing with high watermark 1
+            b2 receives: nothing with high watermark 1
             b2: appends nothing
         kill b0
         restart b0
@@ -223,17 +223,17 @@ fn a_restarted_broker_begins_at_its_checkpoint() {
             b1: leads in epoch 1
             b2: follows b1 in epoch 1
         fetch b0 b2
-            b0 asks: fetch from 2 after epoch 0 (epoch 1)
-            b0 is told: nothing with high watermark 1
+            b0 sends: fetch from 2 after epoch 0 (epoch 1)
+            b0 receives: nothing with high watermark 1
             b0: appends nothing
-            b2 asks: fetch from 2 after epoch 0 (epoch 1)
+            b2 sends: fetch from 2 after epoch 0 (epoch 1)
             b1: high watermark 2
             b1: low watermark moved
-            b2 is told: nothing with high watermark 1
+            b2 receives: nothing with high watermark 1
             b2: appends nothing
         fetch b0
-            b0 asks: fetch from 2 after epoch 0 (epoch 1)
-            b0 is told: nothing with high watermark 2
+            b0 sends: fetch from 2 after epoch 0 (epoch 1)
+            b0 receives: nothing with high watermark 2
             b0: appends nothing
             b0: high watermark 2
         logs

@@ -14,16 +14,16 @@ fn a_follower_ahead_of_its_leader_asks_again_later() {
         see b2
             b2: follows b1 in epoch 1
         fetch b2
-            b2 asks: fetch from 0 (epoch 1)
-            b2 is told: UNKNOWN_LEADER_EPOCH
-        ask b2
-            b2 asks: nothing
+            b2 sends: fetch from 0 (epoch 1)
+            b2 receives: UNKNOWN_LEADER_EPOCH
+        send b2
+            b2 sends: nothing
         tick 1000
         see b1
             b1: leads in epoch 1
         fetch b2
-            b2 asks: fetch from 0 (epoch 1)
-            b2 is told: nothing with high watermark 0
+            b2 sends: fetch from 0 (epoch 1)
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
     "#]]);
 }
@@ -36,18 +36,18 @@ fn a_follower_behind_the_metadata_waits_for_it() {
             b0: follows b1 in epoch 1
             b1: leads in epoch 1
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
-            b2 is told: FENCED_LEADER_EPOCH
-        ask b2
-            b2 asks: nothing
+            b2 sends: fetch from 0 (epoch 0)
+            b2 receives: FENCED_LEADER_EPOCH
+        send b2
+            b2 sends: nothing
         tick 5000
-        ask b2
-            b2 asks: nothing
+        send b2
+            b2 sends: nothing
         see b2
             b2: follows b1 in epoch 1
         fetch b2
-            b2 asks: fetch from 0 (epoch 1)
-            b2 is told: nothing with high watermark 0
+            b2 sends: fetch from 0 (epoch 1)
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
     "#]]);
 }
@@ -56,15 +56,15 @@ fn a_follower_behind_the_metadata_waits_for_it() {
 fn the_response_to_an_outdated_fetch_is_dropped() {
     cluster().plays(expect![[r#"
         produce b0
-        ask b2
-            b2 asks: fetch from 0 (epoch 0)
+        send b2
+            b2 sends: fetch from 0 (epoch 0)
         take b2
         elect b1
         see b1 b2
             b1: leads in epoch 1
             b2: follows b1 in epoch 1
         give b2
-            b2 is told: a0 with high watermark 0
+            b2 receives: a0 with high watermark 0
         logs
             b0 0:  | a0
             b1 0:  |
@@ -76,13 +76,13 @@ fn the_response_to_an_outdated_fetch_is_dropped() {
 fn a_lost_fetch_is_sent_again() {
     cluster().plays(expect![[r#"
         produce b0
-        ask b2
-            b2 asks: fetch from 0 (epoch 0)
+        send b2
+            b2 sends: fetch from 0 (epoch 0)
         take b2
         drop b2
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
-            b2 is told: a0 with high watermark 0
+            b2 sends: fetch from 0 (epoch 0)
+            b2 receives: a0 with high watermark 0
             b2: appends a0
     "#]]);
 }
@@ -93,8 +93,8 @@ fn a_broker_out_of_the_assignment_is_refused() {
         reassign b0 b1
         see b0
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
-            b2 is told: UNKNOWN_LEADER_EPOCH
+            b2 sends: fetch from 0 (epoch 0)
+            b2 receives: UNKNOWN_LEADER_EPOCH
     "#]]);
 }
 
@@ -106,46 +106,46 @@ fn a_follower_below_the_leaders_log_start_truncates_fully() {
         produce b0
         produce b0
         fetch b1
-            b1 asks: fetch from 0 (epoch 0)
+            b1 sends: fetch from 0 (epoch 0)
             b0: low watermark moved
-            b1 is told: a0 b0 with high watermark 0
+            b1 receives: a0 b0 with high watermark 0
             b1: appends a0 b0
         fetch b1
-            b1 asks: fetch from 2 after epoch 0 (epoch 0)
+            b1 sends: fetch from 2 after epoch 0 (epoch 0)
             b0: high watermark 2
             b0: a acknowledged
             b0: b acknowledged
-            b1 is told: nothing with high watermark 0
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
         fetch b1
-            b1 asks: fetch from 2 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 2
+            b1 sends: fetch from 2 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 2
             b1: appends nothing
             b1: high watermark 2
         delete-records b0 2
         fetch b1
-            b1 asks: fetch from 2 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 2
+            b1 sends: fetch from 2 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 2
             b1: appends nothing
             b1: log starts at 2
         unfence b2
         see b0
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
-            b2 is told: OFFSET_OUT_OF_RANGE
+            b2 sends: fetch from 0 (epoch 0)
+            b2 receives: OFFSET_OUT_OF_RANGE
         fetch b2
-            b2 asks: where does the log end (epoch 0)
-            b2 is told: at 2
+            b2 sends: where does the log end (epoch 0)
+            b2 receives: at 2
         fetch b2
-            b2 asks: where does the log start (epoch 0)
-            b2 is told: at 2
+            b2 sends: where does the log start (epoch 0)
+            b2 receives: at 2
             b2: empties its log, starts at 2
         fetch b2
-            b2 asks: fetch from 2 (epoch 0)
+            b2 sends: fetch from 2 (epoch 0)
             b0: * b2 may join the ISR
-            b0: asks for ISR [b0@0 b1@0 b2@0] in epoch 0, partition epoch 1
+            b0: proposes ISR [b0@0 b1@0 b2@0] in epoch 0, partition epoch 1
             b0: low watermark moved
-            b2 is told: nothing with high watermark 2
+            b2 receives: nothing with high watermark 2
             b2: appends nothing
             b2: log starts at 2
         logs
@@ -165,16 +165,16 @@ fn a_follower_in_range_again_goes_on() {
         produce b2 acks=1
         produce b2 acks=1
         fetch b1
-            b1 asks: where does the log end (epoch 1)
-            b1 is told: at 3
+            b1 sends: where does the log end (epoch 1)
+            b1 receives: at 3
         fetch b1
-            b1 asks: where does the log start (epoch 1)
-            b1 is told: at 0
+            b1 sends: where does the log start (epoch 1)
+            b1 receives: at 0
         fetch b1
-            b1 asks: fetch from 2 (epoch 1)
+            b1 sends: fetch from 2 (epoch 1)
             b2: * b1 may join the ISR
-            b2: asks for ISR [b1@0 b2@0] in epoch 1, partition epoch 2
-            b1 is told: e1 with high watermark 0
+            b2: proposes ISR [b1@0 b2@0] in epoch 1, partition epoch 2
+            b1 receives: e1 with high watermark 0
             b1: appends e1
             b1: high watermark 0
         logs
@@ -190,14 +190,14 @@ fn a_follower_above_the_leaders_end_is_cut() {
     World::new(truncating(Truncation::HighWatermark)).after_an_unclean_election().plays(expect![[
         r#"
         fetch b1
-            b1 asks: where does the log end (epoch 1)
-            b1 is told: at 0
+            b1 sends: where does the log end (epoch 1)
+            b1 receives: at 0
             b1: truncates to 0
         fetch b1
-            b1 asks: fetch from 0 (epoch 1)
+            b1 sends: fetch from 0 (epoch 1)
             b2: * b1 may join the ISR
-            b2: asks for ISR [b1@0 b2@0] in epoch 1, partition epoch 2
-            b1 is told: nothing with high watermark 0
+            b2: proposes ISR [b1@0 b2@0] in epoch 1, partition epoch 2
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
     "#
     ]]);
@@ -220,22 +220,22 @@ fn epochs_may_be_asked_for_before_fetching() {
             b0: follows b2 in epoch 2
             b1: follows b2 in epoch 2
         fetch b1
-            b1 asks: where does epoch 1 end (epoch 2)
-            b1 is told: epoch 0 ends at 1
+            b1 sends: where does epoch 1 end (epoch 2)
+            b1 receives: epoch 0 ends at 1
             b1: truncates to 1
         fetch b1
-            b1 asks: fetch from 1 (epoch 2)
-            b1 is told: d2 with high watermark 0
+            b1 sends: fetch from 1 (epoch 2)
+            b1 receives: d2 with high watermark 0
             b1: appends d2
         fetch b0
-            b0 asks: where does epoch 0 end (epoch 2)
-            b0 is told: epoch 0 ends at 1
+            b0 sends: where does epoch 0 end (epoch 2)
+            b0 receives: epoch 0 ends at 1
             b0: truncates to 1
         fetch b0
-            b0 asks: fetch from 1 (epoch 2)
+            b0 sends: fetch from 1 (epoch 2)
             b2: high watermark 1
             b2: low watermark moved
-            b0 is told: d2 with high watermark 0
+            b0 receives: d2 with high watermark 0
             b0: appends d2
         logs
             b0 0:  | a0 d2
@@ -252,8 +252,8 @@ fn a_divergence_below_the_leaders_log_start_truncates_fully() {
         min-isr b0 1
         produce b0 acks=1
         fetch b1
-            b1 asks: fetch from 0 (epoch 0)
-            b1 is told: a0 with high watermark 0
+            b1 sends: fetch from 0 (epoch 0)
+            b1 receives: a0 with high watermark 0
             b1: appends a0
         produce b0 acks=1
         produce b0 acks=1
@@ -270,14 +270,14 @@ fn a_divergence_below_the_leaders_log_start_truncates_fully() {
         see b1
             b1: follows b0 in epoch 2
         fetch b1
-            b1 asks: fetch from 2 after epoch 1 (epoch 2)
-            b1 is told: OFFSET_OUT_OF_RANGE
+            b1 sends: fetch from 2 after epoch 1 (epoch 2)
+            b1 receives: OFFSET_OUT_OF_RANGE
         fetch b1
-            b1 asks: where does the log end (epoch 2)
-            b1 is told: at 4
+            b1 sends: where does the log end (epoch 2)
+            b1 receives: at 4
         fetch b1
-            b1 asks: where does the log start (epoch 2)
-            b1 is told: at 3
+            b1 sends: where does the log start (epoch 2)
+            b1 receives: at 3
             b1: empties its log, starts at 3
     "#]]);
 }

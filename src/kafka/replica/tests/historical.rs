@@ -40,9 +40,9 @@ fn truncating_to_ones_own_high_watermark_loses_records() {
     let schedule = "
         produce b0
         fetch b1 b2
-        ask b2
+        send b2
         take b2
-        ask b1
+        send b1
         take b1
         elect b2
         see b1
@@ -188,12 +188,12 @@ fn a_laggard_that_reaches_a_stale_high_watermark_joins() {
         see b0 b1 b2
         produce b0
         fetch b2
-        ask b2
+        send b2
         take b2
         kill b0
         fence b0
         see b1 b2
-        ask b1
+        send b1
         take b1
         alter
         ";
@@ -259,7 +259,7 @@ fn counting_a_diverging_fetch_commits_unreplicated_records() {
         elect b2
         fence b0
         see b1 b2
-        ask b1
+        send b1
         take b1
         produce b2
         ";
@@ -346,7 +346,7 @@ fn a_missed_epoch_resets_the_state_of_followers() {
     let schedule = "
         produce b0
         fetch b1
-        ask b1
+        send b1
         take b1
         elect b2
         see b1

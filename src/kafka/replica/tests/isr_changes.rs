@@ -7,15 +7,15 @@ fn a_lagging_follower_leaves_the_isr_and_rejoins() {
     cluster().with_one_record_fetched().plays(expect![[r#"
         tick 25000
         fetch b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
         tick 10000
             b0: * [b2] should leave the ISR
-            b0: asks for ISR [b0@0 b1@0] in epoch 0, partition epoch 0
+            b0: proposes ISR [b0@0 b1@0] in epoch 0, partition epoch 0
         fetch b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
         tick 10000
         alter
@@ -24,10 +24,10 @@ fn a_lagging_follower_leaves_the_isr_and_rejoins() {
             b0: high watermark 1
             b0: a acknowledged
         fetch b2
-            b2 asks: fetch from 1 after epoch 0 (epoch 0)
+            b2 sends: fetch from 1 after epoch 0 (epoch 0)
             b0: * b2 may join the ISR
-            b0: asks for ISR [b0@0 b1@0 b2@0] in epoch 0, partition epoch 1
-            b2 is told: nothing with high watermark 1
+            b0: proposes ISR [b0@0 b1@0 b2@0] in epoch 0, partition epoch 1
+            b2 receives: nothing with high watermark 1
             b2: appends nothing
             b2: high watermark 1
         alter
@@ -42,29 +42,29 @@ fn a_lagging_follower_leaves_the_isr_and_rejoins() {
 fn a_shrink_does_not_count_before_the_controller_says_so() {
     cluster().with_one_record_fetched().plays(expect![[r#"
         fetch b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
         tick 29000
         fetch b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
         tick 16000
             b0: * [b2] should leave the ISR
-            b0: asks for ISR [b0@0 b1@0] in epoch 0, partition epoch 0
+            b0: proposes ISR [b0@0 b1@0] in epoch 0, partition epoch 0
         fetch b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
         produce b0
         fetch b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
-            b1 is told: b0 with high watermark 0
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
+            b1 receives: b0 with high watermark 0
             b1: appends b0
         fetch b1
-            b1 asks: fetch from 2 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 2 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
         alter
         altered
@@ -83,31 +83,31 @@ fn a_replica_that_is_joining_the_isr_counts_for_the_high_watermark() {
         unfence b2
         see b0 b1
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
+            b2 sends: fetch from 0 (epoch 0)
             b0: * b2 may join the ISR
-            b0: asks for ISR [b0@0 b1@-1 b2@0] in epoch 0, partition epoch 1
-            b2 is told: nothing with high watermark 0
+            b0: proposes ISR [b0@0 b1@-1 b2@0] in epoch 0, partition epoch 1
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         produce b0
         fetch b1
-            b1 asks: fetch from 0 (epoch 0)
+            b1 sends: fetch from 0 (epoch 0)
             b0: low watermark moved
-            b1 is told: a0 with high watermark 0
+            b1 receives: a0 with high watermark 0
             b1: appends a0
         fetch b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
         alter
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
-            b2 is told: a0 with high watermark 0
+            b2 sends: fetch from 0 (epoch 0)
+            b2 receives: a0 with high watermark 0
             b2: appends a0
         fetch b2
-            b2 asks: fetch from 1 after epoch 0 (epoch 0)
+            b2 sends: fetch from 1 after epoch 0 (epoch 0)
             b0: high watermark 1
             b0: a acknowledged
-            b2 is told: nothing with high watermark 0
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         altered
             b0: * ISR [b0 b1 b2] as of partition epoch 2
@@ -126,23 +126,23 @@ fn acks_all_is_refused_below_the_minimum_isr() {
         unfence b1
         see b0
         fetch b1
-            b1 asks: fetch from 0 (epoch 0)
+            b1 sends: fetch from 0 (epoch 0)
             b0: * b1 may join the ISR
-            b0: asks for ISR [b0@0 b1@0] in epoch 0, partition epoch 2
+            b0: proposes ISR [b0@0 b1@0] in epoch 0, partition epoch 2
             b0: low watermark moved
-            b1 is told: a0 with high watermark 0
+            b1 receives: a0 with high watermark 0
             b1: appends a0
         fetch b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
         alter
         altered
             b0: * ISR [b0 b1] as of partition epoch 3
             b0: high watermark 1
         fetch b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 1
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 1
             b1: appends nothing
             b1: high watermark 1
     "#]]);
@@ -171,28 +171,28 @@ fn a_replica_the_controller_refuses_is_proposed_again() {
         unfence b2
         see b0
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
+            b2 sends: fetch from 0 (epoch 0)
             b0: * b2 may join the ISR
-            b0: asks for ISR [b0@0 b1@-1 b2@0] in epoch 0, partition epoch 1
-            b2 is told: nothing with high watermark 0
+            b0: proposes ISR [b0@0 b1@-1 b2@0] in epoch 0, partition epoch 1
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         alter-fails INELIGIBLE_REPLICA
-            b0 is told: INELIGIBLE_REPLICA
+            b0 receives: INELIGIBLE_REPLICA
             b0: * the ISR stays
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
+            b2 sends: fetch from 0 (epoch 0)
             b0: * b2 may join the ISR
-            b0: asks for ISR [b0@0 b1@-1 b2@0] in epoch 0, partition epoch 1
-            b2 is told: nothing with high watermark 0
+            b0: proposes ISR [b0@0 b1@-1 b2@0] in epoch 0, partition epoch 1
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         alter-fails OPERATION_NOT_ATTEMPTED
-            b0 is told: OPERATION_NOT_ATTEMPTED
+            b0 receives: OPERATION_NOT_ATTEMPTED
             b0: * the ISR stays
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
+            b2 sends: fetch from 0 (epoch 0)
             b0: * b2 may join the ISR
-            b0: asks for ISR [b0@0 b1@-1 b2@0] in epoch 0, partition epoch 1
-            b2 is told: nothing with high watermark 0
+            b0: proposes ISR [b0@0 b1@-1 b2@0] in epoch 0, partition epoch 1
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         alter
         altered
@@ -209,24 +209,24 @@ fn a_leader_behind_the_controller_waits_for_metadata() {
         see b0
         fence b1
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
+            b2 sends: fetch from 0 (epoch 0)
             b0: * b2 may join the ISR
-            b0: asks for ISR [b0@0 b1@-1 b2@0] in epoch 0, partition epoch 1
-            b2 is told: nothing with high watermark 0
+            b0: proposes ISR [b0@0 b1@-1 b2@0] in epoch 0, partition epoch 1
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         alter
         altered
-            b0 is told: INVALID_UPDATE_VERSION
+            b0 receives: INVALID_UPDATE_VERSION
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
-            b2 is told: nothing with high watermark 0
+            b2 sends: fetch from 0 (epoch 0)
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         see b0
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
+            b2 sends: fetch from 0 (epoch 0)
             b0: * b2 may join the ISR
-            b0: asks for ISR [b0@0 b2@0] in epoch 0, partition epoch 2
-            b2 is told: nothing with high watermark 0
+            b0: proposes ISR [b0@0 b2@0] in epoch 0, partition epoch 2
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         alter
         altered
@@ -242,10 +242,10 @@ fn a_leader_of_an_old_epoch_changes_nothing() {
         elect b1
         alter
         altered
-            b0 is told: FENCED_LEADER_EPOCH
+            b0 receives: FENCED_LEADER_EPOCH
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
-            b2 is told: nothing with high watermark 0
+            b2 sends: fetch from 0 (epoch 0)
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         see b0
             b0: follows b1 in epoch 1
@@ -258,8 +258,8 @@ fn a_leader_of_an_old_epoch_changes_nothing() {
 fn alter_partition_is_retried_after_a_retriable_error() {
     cluster().with_b2_about_to_rejoin().plays(expect![[r#"
         alter-fails NOT_CONTROLLER
-            b0 is told: NOT_CONTROLLER
-            b0: asks for ISR [b0@0 b1@-1 b2@0] in epoch 0, partition epoch 1
+            b0 receives: NOT_CONTROLLER
+            b0: proposes ISR [b0@0 b1@-1 b2@0] in epoch 0, partition epoch 1
         alter
         altered
             b0: * ISR [b0 b1 b2] as of partition epoch 2
@@ -273,17 +273,17 @@ fn one_request_at_a_time_even_when_metadata_overtakes_it() {
         fence b1
         see b0
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
-            b2 is told: nothing with high watermark 0
+            b2 sends: fetch from 0 (epoch 0)
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         alter
         altered
-            b0 is told: INVALID_UPDATE_VERSION
+            b0 receives: INVALID_UPDATE_VERSION
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
+            b2 sends: fetch from 0 (epoch 0)
             b0: * b2 may join the ISR
-            b0: asks for ISR [b0@0 b2@0] in epoch 0, partition epoch 2
-            b2 is told: nothing with high watermark 0
+            b0: proposes ISR [b0@0 b2@0] in epoch 0, partition epoch 2
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         alter
         altered
@@ -299,25 +299,25 @@ fn a_replica_with_an_old_broker_epoch_does_not_join_the_isr() {
         see b0
         unfence b2
         see b0
-        ask b2
-            b2 asks: fetch from 0 (epoch 0)
+        send b2
+            b2 sends: fetch from 0 (epoch 0)
         kill b2
         restart b2
             b2: follows b0 in epoch 0
         unfence b2
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
-            b2 is told: nothing with high watermark 0
+            b2 sends: fetch from 0 (epoch 0)
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         see b0
         take b2
         give b2
-            b2 is told: NOT_LEADER_OR_FOLLOWER
+            b2 receives: NOT_LEADER_OR_FOLLOWER
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
+            b2 sends: fetch from 0 (epoch 0)
             b0: * b2 may join the ISR
-            b0: asks for ISR [b0@0 b1@-1 b2@5] in epoch 0, partition epoch 1
-            b2 is told: nothing with high watermark 0
+            b0: proposes ISR [b0@0 b1@-1 b2@5] in epoch 0, partition epoch 1
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         alter
         altered
@@ -336,12 +336,12 @@ fn a_broker_in_controlled_shutdown_does_not_join_the_isr() {
         shut-down b2
         see b0
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
-            b2 is told: nothing with high watermark 0
+            b2 sends: fetch from 0 (epoch 0)
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
-            b2 is told: nothing with high watermark 0
+            b2 sends: fetch from 0 (epoch 0)
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         isr
             leader b0 ISR [b0 b1] ELR []
@@ -358,15 +358,15 @@ fn a_write_waits_until_enough_are_in_sync_again() {
         unfence b1
         see b0
         fetch b1
-            b1 asks: fetch from 0 (epoch 0)
+            b1 sends: fetch from 0 (epoch 0)
             b0: * b1 may join the ISR
-            b0: asks for ISR [b0@0 b1@0] in epoch 0, partition epoch 2
+            b0: proposes ISR [b0@0 b1@0] in epoch 0, partition epoch 2
             b0: low watermark moved
-            b1 is told: a0 with high watermark 0
+            b1 receives: a0 with high watermark 0
             b1: appends a0
         fetch b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
         alter
         altered
@@ -390,36 +390,36 @@ fn metadata_known_already_withdraws_nothing() {
         unfence b2
         see b0
         fetch b1
-            b1 asks: fetch from 0 (epoch 0)
+            b1 sends: fetch from 0 (epoch 0)
             b0: * b1 may join the ISR
-            b0: asks for ISR [b0@0 b1@0] in epoch 0, partition epoch 2
-            b1 is told: nothing with high watermark 0
+            b0: proposes ISR [b0@0 b1@0] in epoch 0, partition epoch 2
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
         alter
         altered
             b0: * ISR [b0 b1] as of partition epoch 3
         fetch b2
-            b2 asks: fetch from 0 (epoch 0)
+            b2 sends: fetch from 0 (epoch 0)
             b0: * b2 may join the ISR
-            b0: asks for ISR [b0@0 b1@0 b2@0] in epoch 0, partition epoch 3
+            b0: proposes ISR [b0@0 b1@0 b2@0] in epoch 0, partition epoch 3
             b0: low watermark moved
-            b2 is told: nothing with high watermark 0
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         alter
         tick 31000
         fetch b1
-            b1 asks: fetch from 0 (epoch 0)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 0 (epoch 0)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
         see-next b0
         produce b0
         fetch b1
-            b1 asks: fetch from 0 (epoch 0)
-            b1 is told: a0 with high watermark 0
+            b1 sends: fetch from 0 (epoch 0)
+            b1 receives: a0 with high watermark 0
             b1: appends a0
         fetch b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
         isr
             leader b0 ISR [b0 b1 b2] ELR []
@@ -434,39 +434,39 @@ fn a_follower_one_fetch_behind_a_busy_leader_stays() {
         see b0
         produce b0 acks=1
         fetch b1
-            b1 asks: fetch from 0 (epoch 0)
+            b1 sends: fetch from 0 (epoch 0)
             b0: low watermark moved
-            b1 is told: a0 with high watermark 0
+            b1 receives: a0 with high watermark 0
             b1: appends a0
         tick 12000
         produce b0 acks=1
         fetch b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
             b0: high watermark 1
-            b1 is told: b0 with high watermark 0
+            b1 receives: b0 with high watermark 0
             b1: appends b0
         tick 12000
         produce b0 acks=1
         fetch b1
-            b1 asks: fetch from 2 after epoch 0 (epoch 0)
+            b1 sends: fetch from 2 after epoch 0 (epoch 0)
             b0: high watermark 2
-            b1 is told: c0 with high watermark 1
+            b1 receives: c0 with high watermark 1
             b1: appends c0
             b1: high watermark 1
         tick 12000
         produce b0 acks=1
         fetch b1
-            b1 asks: fetch from 3 after epoch 0 (epoch 0)
+            b1 sends: fetch from 3 after epoch 0 (epoch 0)
             b0: high watermark 3
-            b1 is told: d0 with high watermark 2
+            b1 receives: d0 with high watermark 2
             b1: appends d0
             b1: high watermark 2
         tick 12000
         produce b0 acks=1
         fetch b1
-            b1 asks: fetch from 4 after epoch 0 (epoch 0)
+            b1 sends: fetch from 4 after epoch 0 (epoch 0)
             b0: high watermark 4
-            b1 is told: e0 with high watermark 3
+            b1 receives: e0 with high watermark 3
             b1: appends e0
             b1: high watermark 3
         isr

@@ -8,12 +8,12 @@ impl World {
         self.plays(expect![[r#"
             produce b0
             fetch b1 b2
-                b1 asks: fetch from 0 (epoch 0)
-                b1 is told: a0 with high watermark 0
+                b1 sends: fetch from 0 (epoch 0)
+                b1 receives: a0 with high watermark 0
                 b1: appends a0
-                b2 asks: fetch from 0 (epoch 0)
+                b2 sends: fetch from 0 (epoch 0)
                 b0: low watermark moved
-                b2 is told: a0 with high watermark 0
+                b2 receives: a0 with high watermark 0
                 b2: appends a0
         "#]])
     }
@@ -26,20 +26,20 @@ impl World {
             produce b0
             produce b0
             fetch b1
-                b1 asks: fetch from 0 (epoch 0)
+                b1 sends: fetch from 0 (epoch 0)
                 b0: low watermark moved
-                b1 is told: a0 b0 with high watermark 0
+                b1 receives: a0 b0 with high watermark 0
                 b1: appends a0 b0
             fetch b1
-                b1 asks: fetch from 2 (epoch 0)
+                b1 sends: fetch from 2 (epoch 0)
                 b0: high watermark 2
                 b0: a acknowledged
                 b0: b acknowledged
-                b1 is told: nothing with high watermark 0
+                b1 receives: nothing with high watermark 0
                 b1: appends nothing
             fetch b1
-                b1 asks: fetch from 2 (epoch 0)
-                b1 is told: nothing with high watermark 2
+                b1 sends: fetch from 2 (epoch 0)
+                b1 receives: nothing with high watermark 2
                 b1: appends nothing
                 b1: high watermark 2
             elect-unclean b2
@@ -48,8 +48,8 @@ impl World {
                 b2: leads in epoch 1
                 b1: follows b2 in epoch 1
             fetch b1
-                b1 asks: fetch from 2 (epoch 1)
-                b1 is told: OFFSET_OUT_OF_RANGE
+                b1 sends: fetch from 2 (epoch 1)
+                b1 receives: OFFSET_OUT_OF_RANGE
         "#]])
     }
 
@@ -61,10 +61,10 @@ impl World {
             unfence b2
             see b0
             fetch b2
-                b2 asks: fetch from 0 (epoch 0)
+                b2 sends: fetch from 0 (epoch 0)
                 b0: * b2 may join the ISR
-                b0: asks for ISR [b0@0 b1@-1 b2@0] in epoch 0, partition epoch 1
-                b2 is told: nothing with high watermark 0
+                b0: proposes ISR [b0@0 b1@-1 b2@0] in epoch 0, partition epoch 1
+                b2 receives: nothing with high watermark 0
                 b2: appends nothing
         "#]])
     }
@@ -74,12 +74,12 @@ impl World {
             produce b0
             produce b0
             fetch b1 b2
-                b1 asks: fetch from 0 (epoch 0)
-                b1 is told: a0 b0 with high watermark 0
+                b1 sends: fetch from 0 (epoch 0)
+                b1 receives: a0 b0 with high watermark 0
                 b1: appends a0 b0
-                b2 asks: fetch from 0 (epoch 0)
+                b2 sends: fetch from 0 (epoch 0)
                 b0: low watermark moved
-                b2 is told: a0 b0 with high watermark 0
+                b2 receives: a0 b0 with high watermark 0
                 b2: appends a0 b0
         "#]])
     }

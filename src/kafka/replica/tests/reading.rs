@@ -6,11 +6,11 @@ use super::*;
 #[test]
 fn a_new_leader_does_not_know_the_latest_offset_at_once() {
     cluster().with_one_record_fetched().plays(expect![[r#"
-        ask b1
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
+        send b1
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
         take b1
-        ask b2
-            b2 asks: fetch from 1 after epoch 0 (epoch 0)
+        send b2
+            b2 sends: fetch from 1 after epoch 0 (epoch 0)
         take b2
             b0: high watermark 1
             b0: a acknowledged
@@ -27,18 +27,18 @@ fn a_new_leader_does_not_know_the_latest_offset_at_once() {
         latest b1 stable 0
             OFFSET_NOT_AVAILABLE
         fetch b2
-            b2 asks: fetch from 1 after epoch 0 (epoch 1)
-            b2 is told: nothing with high watermark 0
+            b2 sends: fetch from 1 after epoch 0 (epoch 1)
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         latest b1
             OFFSET_NOT_AVAILABLE
         see b0
             b0: follows b1 in epoch 1
         fetch b0
-            b0 asks: fetch from 1 after epoch 0 (epoch 1)
+            b0 sends: fetch from 1 after epoch 0 (epoch 1)
             b1: high watermark 1
             b1: low watermark moved
-            b0 is told: nothing with high watermark 0
+            b0 receives: nothing with high watermark 0
             b0: appends nothing
             b0: high watermark 0
         latest b1
@@ -68,18 +68,18 @@ fn followers_serve_records_below_their_high_watermark() {
         read b1 0
             UpTo(Offset(0))
         fetch b1 b2
-            b1 asks: fetch from 2 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 2 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
-            b2 asks: fetch from 2 after epoch 0 (epoch 0)
+            b2 sends: fetch from 2 after epoch 0 (epoch 0)
             b0: high watermark 2
             b0: a acknowledged
             b0: b acknowledged
-            b2 is told: nothing with high watermark 0
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         fetch b1
-            b1 asks: fetch from 2 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 2
+            b1 sends: fetch from 2 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 2
             b1: appends nothing
             b1: high watermark 2
         read b1 0
@@ -104,13 +104,13 @@ fn a_reader_is_sent_to_a_replica_in_its_rack() {
         near b0 r1 0
             b1
         fetch b1 b2
-            b1 asks: fetch from 1 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 1 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
-            b2 asks: fetch from 1 after epoch 0 (epoch 0)
+            b2 sends: fetch from 1 after epoch 0 (epoch 0)
             b0: high watermark 1
             b0: a acknowledged
-            b2 is told: nothing with high watermark 0
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         near b0 r1 0
             b1
@@ -152,43 +152,43 @@ fn the_end_of_an_epoch_is_told_by_the_leader() {
 fn a_new_log_start_reaches_all_replicas() {
     cluster().with_two_records_fetched().plays(expect![[r#"
         fetch b1 b2
-            b1 asks: fetch from 2 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 0
+            b1 sends: fetch from 2 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 0
             b1: appends nothing
-            b2 asks: fetch from 2 after epoch 0 (epoch 0)
+            b2 sends: fetch from 2 after epoch 0 (epoch 0)
             b0: high watermark 2
             b0: a acknowledged
             b0: b acknowledged
-            b2 is told: nothing with high watermark 0
+            b2 receives: nothing with high watermark 0
             b2: appends nothing
         fetch b1 b2
-            b1 asks: fetch from 2 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 2
+            b1 sends: fetch from 2 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 2
             b1: appends nothing
             b1: high watermark 2
-            b2 asks: fetch from 2 after epoch 0 (epoch 0)
-            b2 is told: nothing with high watermark 2
+            b2 sends: fetch from 2 after epoch 0 (epoch 0)
+            b2 receives: nothing with high watermark 2
             b2: appends nothing
             b2: high watermark 2
         delete-records b0 1
         fetch b1
-            b1 asks: fetch from 2 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 2
+            b1 sends: fetch from 2 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 2
             b1: appends nothing
             b1: log starts at 1
         fetch b2
-            b2 asks: fetch from 2 after epoch 0 (epoch 0)
-            b2 is told: nothing with high watermark 2
+            b2 sends: fetch from 2 after epoch 0 (epoch 0)
+            b2 receives: nothing with high watermark 2
             b2: appends nothing
             b2: log starts at 1
         fetch b1
-            b1 asks: fetch from 2 after epoch 0 (epoch 0)
-            b1 is told: nothing with high watermark 2
+            b1 sends: fetch from 2 after epoch 0 (epoch 0)
+            b1 receives: nothing with high watermark 2
             b1: appends nothing
         fetch b2
-            b2 asks: fetch from 2 after epoch 0 (epoch 0)
+            b2 sends: fetch from 2 after epoch 0 (epoch 0)
             b0: low watermark moved
-            b2 is told: nothing with high watermark 2
+            b2 receives: nothing with high watermark 2
             b2: appends nothing
         logs
             b0 1: b0 |

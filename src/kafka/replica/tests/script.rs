@@ -1,6 +1,6 @@
 //! Runs a script against the test cluster and writes a transcript.
 //!
-//! A script has one input per line, followed by its indented effects. `ask b1` makes b1 send its request, which stays
+//! A script has one input per line, followed by its indented effects. `send b1` makes b1 send its request, which stays
 //! in flight. `fetch b1` also delivers the request and its response. `take b1` delivers b1's oldest request, and `give
 //! b1` the oldest response to b1.
 
@@ -48,7 +48,7 @@ fn carry_out(world: &mut World, input: &Input<'_>) {
                 world.told.push(show::error_name(error));
             }
         }
-        "ask" => {
+        "send" => {
             send(world, id(0));
         }
         "take" => deliver(world, |message| {
@@ -98,7 +98,7 @@ fn carry_out(world: &mut World, input: &Input<'_>) {
             let leader = partition.leader.map_or("none".to_owned(), |leader| format!("b{leader}"));
             world.told.push(format!("leader {leader} ISR {isr} ELR {elr}"));
         }
-        other => panic!("`{other}` is no verb"),
+        other => panic!("`{other}` is not a known verb"),
     }
     world.check();
 }
@@ -106,7 +106,7 @@ fn carry_out(world: &mut World, input: &Input<'_>) {
 fn send(world: &mut World, id: usize) -> bool {
     let request = world.send(id);
     let text = request.as_ref().map_or("nothing".to_owned(), show::request);
-    world.told.push(format!("b{id} asks: {text}"));
+    world.told.push(format!("b{id} sends: {text}"));
     request.is_some()
 }
 
@@ -130,7 +130,7 @@ fn give_last(world: &mut World) {
 fn deliver(world: &mut World, which: impl Fn(&Message) -> bool) {
     match world.net.iter().position(which) {
         Some(at) => arrive(world, at),
-        None => world.told.push("nothing on the way".to_owned()),
+        None => world.told.push("nothing in flight".to_owned()),
     }
 }
 
@@ -138,10 +138,10 @@ fn arrive(world: &mut World, at: usize) {
     let message = &world.net[at];
     match (&message.body, message.to) {
         (Body::Answer { answer, records, .. }, Some(to)) => {
-            world.told.push(format!("b{to} is told: {}", show::answer(answer, records)));
+            world.told.push(format!("b{to} receives: {}", show::answer(answer, records)));
         }
         (Body::Altered(Err(error)), Some(to)) => {
-            world.told.push(format!("b{to} is told: {}", show::error_name(*error)));
+            world.told.push(format!("b{to} receives: {}", show::error_name(*error)));
         }
         _ => {}
     }

@@ -18,7 +18,7 @@ pub fn effect(node: &str, effect: &Effect, records: &[Entry]) -> String {
         Effect::RaiseLogStart(offset) => format!("log starts at {offset}"),
         Effect::TruncateTo(offset) => format!("truncates to {offset}"),
         Effect::TruncateFullyAndStartAt(offset) => format!("empties its log, starts at {offset}"),
-        Effect::AlterPartition(request) => format!("asks for ISR {}", alter(request)),
+        Effect::AlterPartition(request) => format!("proposes ISR {}", alter(request)),
         Effect::Observe(event) => format!("* {}", observed(event)),
     };
     format!("{node}: {text}")

@@ -390,7 +390,7 @@ impl World {
                 self.net.push(back(Body::Answer { request, answer, records }));
             }
             (Body::Alter { request, epoch }, _) => {
-                let from = from.expect("a broker asks");
+                let from = from.expect("the sender is a broker");
                 if let Some(response) = self.controller.alter(from, epoch, &request) {
                     self.net.push(back(Body::Altered(response)));
                 }

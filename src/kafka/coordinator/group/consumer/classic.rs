@@ -201,7 +201,7 @@ impl ConsumerGroup {
             }
     }
 
-    /// True if all classic members support one of the request's protocols. The group needs it for a downgrade.
+    /// True if one of the request's protocols is supported by all classic members, as a later downgrade requires.
     fn supports(&self, body: &JoinGroupRequest) -> bool {
         let classic = || self.members.values().filter_map(|it| it.details.classic.as_ref());
         body.protocol_type.as_str() == PROTOCOL_TYPE

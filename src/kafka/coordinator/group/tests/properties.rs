@@ -163,7 +163,7 @@ impl Bench {
         for effect in effects {
             match effect {
                 Effect::Reply { request, response } => {
-                    let (client, then) = self.waiting.remove(&request).expect("answered once");
+                    let (client, then) = self.waiting.remove(&request).expect("one response each");
                     self.learn(client, &then, response);
                 }
                 Effect::Append { append, content } => self.appends.push((append, content)),
@@ -424,7 +424,7 @@ fn offset_by_log(log: &[Content], group: &str) -> Result<Option<i64>, ResponseEr
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(128))]
 
-    /// More than ten minutes end every session, every wait for members and every append.
+    /// After more than ten minutes every session, join phase and append has timed out.
     #[test]
     fn every_request_is_answered_once(steps in vec(step(), 0..150)) {
         let mut bench = Bench::after(Pace::Slow, steps);

@@ -44,11 +44,11 @@ impl Driver {
                 + g epoch 2
                 + g target 2
                 + g a in 2 []
-                + g states [], asked for [t-0]
+                + g states [], initializing [t-0]
                 * a joined
                 a <- epoch 2 [] initialize [t-0]
             stated t-0
-                + g states [t-0], asked for []
+                + g states [t-0], initializing []
                 broker <- epoch 0
             tick 1s
             share a epoch=2
@@ -68,7 +68,7 @@ fn a_partition_that_is_added_to_a_topic_of_the_group_begins_at_offset_0() {
         share a epoch=3 topics=t,u
             + g a reads t,u
             + g epoch 4
-            + g states [t-0], asked for [t-1 u-0]
+            + g states [t-0], initializing [t-1 u-0]
             a <- epoch 3 [t-0] initialize [t-1 u-0], t at 0
     "#]]);
 }
@@ -80,7 +80,7 @@ fn a_member_loses_a_topic_that_it_has_left_before_the_next_target_assignment() {
             + g a reads u
             + g epoch 4
             + g a in 3 []
-            + g states [t-0], asked for [u-0]
+            + g states [t-0], initializing [u-0]
             a <- epoch 3 [] initialize [u-0]
     "#]]);
 }

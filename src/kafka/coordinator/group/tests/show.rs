@@ -340,7 +340,7 @@ fn share_record(record: &ShareRecord) -> String {
             format!("{member} in {} {}", it.epoch, named(&it.partitions))
         }
         ShareRecord::States(Some(it)) => {
-            format!("states {}, asked for {}", named(&it.initialized), named(&it.initializing))
+            format!("states {}, initializing {}", named(&it.initialized), named(&it.initializing))
         }
         ShareRecord::Member(member, None) => format!("{member} removed"),
         ShareRecord::Assignment(member, None) => format!("{member} has nothing"),

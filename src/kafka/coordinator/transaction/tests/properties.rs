@@ -208,7 +208,7 @@ impl Bench {
         for effect in effects {
             match effect {
                 Effect::Reply { request, response } => {
-                    let (client, asked) = self.asked.remove(&request).expect("answered once");
+                    let (client, asked) = self.asked.remove(&request).expect("one response each");
                     if self.clients[client].waiting == Some(request) {
                         self.clients[client].waiting = None;
                         self.learn(client, asked, &response);
@@ -452,7 +452,7 @@ proptest! {
             let expected = written.told.unwrap_or(written.outcomes[0]);
             prop_assert!(written.outcomes.iter().all(|outcome| *outcome == expected), "{:?}", written);
         }
-        // The log does not have the last epoch, nor in its first version the previous id.
+        // The last epoch is never persisted, and value version 0 also lacks the previous producer id.
         for (id, replayed) in bench.replayed().transactions {
             let mut current = bench.coordinator.transactions[&id].metadata.clone();
             current.last_epoch = None;
