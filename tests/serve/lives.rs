@@ -246,7 +246,7 @@ fn records_that_are_cut_off_behind_damage_are_reported() {
     let mut starting = Starting::start(&["--data", data.path().to_str().unwrap()]);
     let said = starting.complaint();
     let expected =
-        "broker 1: orders-0 was damaged at offset 3, and 7 records from there on were cut off";
+        "broker 1: orders-0 is corrupt at offset 3: truncated 7 records";
     assert!(said.contains("WARN") && said.contains(expected), "{said}");
     starting.stop();
 }

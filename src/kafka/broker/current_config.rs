@@ -57,7 +57,7 @@ impl Subscriber for CurrentConfig {
                     *self.now.lock() = Arc::new(config);
                     self.changed.notify_waiters();
                 }
-                Err(errors) => tracing::warn!(?errors, "changed settings passed over"),
+                Err(errors) => tracing::warn!(?errors, "ignored an invalid dynamic configuration"),
             }
         }
         Box::pin(std::future::ready(Ok(())))

@@ -73,7 +73,7 @@ impl Subscriber for CurrentTls {
                 Ok(tls) => *self.now.lock() = Arc::new(tls),
                 Err(reason) => {
                     tracing::warn!(
-                        "broker {} keeps its certificates: {reason}",
+                        "broker {} failed to reload its certificates and keeps the old ones: {reason}",
                         self.node.broker_id
                     );
                 }

@@ -64,13 +64,13 @@ impl InspectedPartition {
     /// Truncates the log, as an unclean leader election can.
     pub fn truncate_to(&self, offset: Offset) {
         let now = self.0.wall_time();
-        self.1.log().truncate_to(offset, now).expect("the disk is well");
+        self.1.log().truncate_to(offset, now).expect("the truncation succeeds");
     }
 
     /// Appends a client's batch with `acks=all`. Panics if the append is rejected, for example on a follower.
     pub fn write(&self, records: &Bytes) -> PendingWrite {
         let written = self.1.write(records, AppendOrigin::Client, RequiredAcks::All);
-        PendingWrite(written.unwrap_or_else(|error| panic!("refused: {:?}", error.code())))
+        PendingWrite(written.unwrap_or_else(|error| panic!("append rejected: {:?}", error.code())))
     }
 
     /// True if all in-sync replicas have the write. Fails if the broker has lost leadership or the partition is gone.

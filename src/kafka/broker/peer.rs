@@ -106,7 +106,7 @@ impl Peer {
             let reader = FrameReader::new(FrameReader::LARGEST_RESPONSE);
             self.connection = Some((stream, reader));
         }
-        let (stream, reader) = self.connection.as_mut().expect("made above");
+        let (stream, reader) = self.connection.as_mut().expect("connected above");
         stream.write_all(&frame).await?;
         stream.flush().await?;
         reader.next(stream).await?.ok_or(PeerError::Ended)

@@ -36,26 +36,15 @@ pub struct LoadedOffsets {
 #[allow(missing_docs)]
 pub enum GroupChange {
     /// A member joined the group. A returning static member joins under a new id, and its old id is fenced.
-    MemberJoined {
-        member: Arc<str>,
-        client: Arc<str>,
-    },
-    MemberLeft {
-        member: Arc<str>,
-        client: Arc<str>,
-        reason: RemovalReason,
-    },
-    RebalanceStarted {
-        reason: Arc<str>,
-    },
+    MemberJoined { member: Arc<str>, client: Arc<str> },
+    /// The coordinator removed a member from the group.
+    MemberLeft { member: Arc<str>, client: Arc<str>, reason: RemovalReason },
+    /// A rebalance started.
+    RebalanceStarted { reason: Arc<str> },
     /// A rebalance completed, and the generation's assignment is durable. Members and owners are client names; owners
     /// are known only for protocol type `consumer`. With KIP-848, `generation` is the group epoch, which all members
     /// have reached.
-    Generation {
-        generation: i32,
-        members: Vec<Arc<str>>,
-        owners: Vec<(TopicPartition, Arc<str>)>,
-    },
+    Generation { generation: i32, members: Vec<Arc<str>>, owners: Vec<(TopicPartition, Arc<str>)> },
     /// A coordinator loaded the group from its log. A rebalance that the previous coordinator had started is discarded.
     Loaded {
         generation: i32,
@@ -64,36 +53,18 @@ pub enum GroupChange {
         offsets: Option<Box<LoadedOffsets>>,
     },
     /// The coordinator accepted an offset commit.
-    OffsetsCommitted {
-        client: Arc<str>,
-        offsets: Vec<OffsetReach>,
-    },
+    OffsetsCommitted { client: Arc<str>, offsets: Vec<OffsetReach> },
     /// The coordinator accepted offsets in an open transaction. They take effect if the transaction commits.
-    OffsetsPending {
-        producer_id: i64,
-        client: Arc<str>,
-        offsets: Vec<OffsetReach>,
-    },
+    OffsetsPending { producer_id: i64, client: Arc<str>, offsets: Vec<OffsetReach> },
     /// The coordinator deleted committed offsets, because they expired in an empty group or their topic was deleted.
-    OffsetsRemoved {
-        partitions: Vec<TopicPartition>,
-    },
-    CommitRejected {
-        client: Arc<str>,
-        error: Arc<str>,
-    },
+    OffsetsRemoved { partitions: Vec<TopicPartition> },
+    /// The coordinator rejected an offset commit.
+    CommitRejected { client: Arc<str>, error: Arc<str> },
     /// The join phase of a rebalance ended with these member ids. The assignment is still to come.
-    GenerationFormed {
-        generation: i32,
-        members: Vec<Arc<str>>,
-    },
+    GenerationFormed { generation: i32, members: Vec<Arc<str>> },
     /// A transaction ended, and its pending offsets were committed or discarded. Offsets that a later commit has
     /// superseded are omitted.
-    TransactionEnded {
-        producer_id: i64,
-        result: TransactionResult,
-        offsets: Vec<OffsetReach>,
-    },
+    TransactionEnded { producer_id: i64, result: TransactionResult, offsets: Vec<OffsetReach> },
     /// A KIP-848 group persisted a reconciliation step towards the target assignment of its epoch. Members and owners
     /// are client names.
     Reconciling {
@@ -106,29 +77,14 @@ pub enum GroupChange {
         is_mixed: bool,
     },
     /// A partition leader loaded a share group's state. Record locks do not survive a leader change.
-    ShareLoaded {
-        partition: TopicPartition,
-        start: Offset,
-        why: PositionReason,
-    },
+    ShareLoaded { partition: TopicPartition, start: Offset, why: PositionReason },
     /// A member of a share group acquired records: the partition leader locked them for it.
-    Acquired {
-        client: Arc<str>,
-        records: SharedRecords,
-    },
+    Acquired { client: Arc<str>, records: SharedRecords },
     /// A member's lock on records ended. `is_given_up` is true if they were archived because they reached the delivery
     /// count limit.
-    Settled {
-        client: Arc<str>,
-        records: SharedRecords,
-        how: Settlement,
-        is_given_up: bool,
-    },
+    Settled { client: Arc<str>, records: SharedRecords, how: Settlement, is_given_up: bool },
     /// The share-partition start offset advanced: all records before `start` are acknowledged or archived.
-    ShareAdvanced {
-        partition: TopicPartition,
-        start: Offset,
-    },
+    ShareAdvanced { partition: TopicPartition, start: Offset },
 }
 
 impl GroupChange {

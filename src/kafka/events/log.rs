@@ -13,10 +13,7 @@ use super::{BatchAt, KnownProducer, TransactionPart};
 #[allow(missing_docs)]
 pub enum LogChange {
     /// The log was recovered at start-up. `cut_bytes` is the size of the corrupt or incomplete tail that was truncated.
-    Recovered {
-        end: Offset,
-        cut_bytes: u64,
-    },
+    Recovered { end: Offset, cut_bytes: u64 },
     /// The leader appended a producer's batch. `base_sequence` is -1 if the producer is not idempotent.
     Appended {
         base_offset: Offset,
@@ -30,56 +27,29 @@ pub enum LogChange {
         transaction: Option<TransactionPart>,
     },
     /// The leader recognised a duplicate batch and responded with the offsets of the original.
-    Deduplicated {
-        base_offset: Offset,
-        base_sequence: i32,
-    },
-    AppendRejected {
-        error: Arc<str>,
-    },
+    Deduplicated { base_offset: Offset, base_sequence: i32 },
+    /// The leader failed to append a batch.
+    AppendRejected { error: Arc<str> },
     /// A batch was appended that did not come from a producer: a follower fetched it, or it belongs to the metadata
     /// log.
-    Replicated {
-        base_offset: Offset,
-        records: u32,
-        epoch: i32,
-        checksum: u32,
-    },
-    Flushed {
-        upto: Offset,
-    },
-    Truncated {
-        from: Offset,
-        to: Offset,
-    },
+    Replicated { base_offset: Offset, records: u32, epoch: i32, checksum: u32 },
+    /// The records below offset `upto` were synced to disk.
+    Flushed { upto: Offset },
+    /// The log was truncated: its end offset went from `from` back to `to`.
+    Truncated { from: Offset, to: Offset },
     /// The log was truncated fully: it is empty and starts at `offset`.
-    Restarted {
-        offset: Offset,
-    },
-    StartMoved {
-        offset: Offset,
-    },
+    Restarted { offset: Offset },
+    /// The log start offset advanced.
+    StartMoved { offset: Offset },
     /// Compaction rewrote batches below offset `upto`.
-    Cleaned {
-        upto: Offset,
-    },
+    Cleaned { upto: Offset },
     /// All batches of the log, read from disk after a recovery and at the end of the trial.
-    Found {
-        batches: Vec<BatchAt>,
-    },
+    Found { batches: Vec<BatchAt> },
     /// A fault corrupted a batch on disk.
-    Damaged {
-        base: Offset,
-        last: Offset,
-        how: Arc<str>,
-    },
+    Damaged { base: Offset, last: Offset, how: Arc<str> },
     /// The producer state was rebuilt after a recovery or a truncation. `start` is the log start offset, and `aborted`
     /// holds the offsets of the abort markers in the transaction index.
-    ProducersRebuilt {
-        start: Offset,
-        producers: Vec<KnownProducer>,
-        aborted: Vec<Offset>,
-    },
+    ProducersRebuilt { start: Offset, producers: Vec<KnownProducer>, aborted: Vec<Offset> },
 }
 
 impl LogChange {

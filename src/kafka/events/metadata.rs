@@ -23,6 +23,7 @@ pub enum ElectionKind {
 #[serde(tag = "event", rename_all = "kebab-case")]
 #[allow(missing_docs)]
 pub enum PartitionChange {
+    /// The partition was created.
     Created {
         topic_id: Arc<str>,
         replicas: Vec<NodeName>,
@@ -39,20 +40,12 @@ pub enum PartitionChange {
         partition_epoch: i32,
         how: ElectionKind,
     },
-    IsrShrunk {
-        isr: Vec<NodeName>,
-        was: Vec<NodeName>,
-        partition_epoch: i32,
-    },
-    IsrGrown {
-        isr: Vec<NodeName>,
-        was: Vec<NodeName>,
-        partition_epoch: i32,
-    },
+    /// Replicas left the ISR, and none joined it.
+    IsrShrunk { isr: Vec<NodeName>, was: Vec<NodeName>, partition_epoch: i32 },
+    /// At least one replica joined the ISR.
+    IsrGrown { isr: Vec<NodeName>, was: Vec<NodeName>, partition_epoch: i32 },
     /// A reassignment changed the partition's replica set.
-    ReplicasChanged {
-        replicas: Vec<NodeName>,
-    },
+    ReplicasChanged { replicas: Vec<NodeName> },
 }
 
 impl PartitionChange {
@@ -73,8 +66,12 @@ impl PartitionChange {
 #[serde(tag = "event", rename_all = "kebab-case")]
 #[allow(missing_docs)]
 pub enum ClusterEvent {
+    /// The topic was deleted.
     TopicDeleted { topic: Arc<str> },
+    /// The broker registered and received this broker epoch.
     BrokerRegistered { broker: NodeName, epoch: i64 },
+    /// The controller fenced the broker.
     BrokerFenced { broker: NodeName },
+    /// The controller unfenced the broker.
     BrokerUnfenced { broker: NodeName },
 }

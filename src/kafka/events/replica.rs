@@ -15,25 +15,13 @@ use super::NodeName;
 #[allow(missing_docs)]
 pub enum ReplicaChange {
     /// The broker became the leader. The new epoch starts at offset `start`.
-    Leads {
-        topic_id: Arc<str>,
-        epoch: i32,
-        start: Offset,
-    },
-    Follows {
-        topic_id: Arc<str>,
-        leader: Option<NodeName>,
-        epoch: i32,
-    },
-    HighWatermark {
-        offset: Offset,
-    },
+    Leads { topic_id: Arc<str>, epoch: i32, start: Offset },
+    /// The broker became a follower. `leader` is `None` if the partition has no leader.
+    Follows { topic_id: Arc<str>, leader: Option<NodeName>, epoch: i32 },
+    /// The high watermark of this replica changed.
+    HighWatermark { offset: Offset },
     /// The leader reported that this log has diverged: in the leader's log, `epoch` ends at `end`.
-    Diverged {
-        leader: NodeName,
-        epoch: i32,
-        end: Offset,
-    },
+    Diverged { leader: NodeName, epoch: i32, end: Offset },
     /// The leader sent an ISR change to the controller.
     IsrChangeAsked {
         joining: Vec<NodeName>,
@@ -41,10 +29,8 @@ pub enum ReplicaChange {
         /// The partition epoch on which the change is based.
         partition_epoch: i32,
     },
+    /// The controller rejected an ISR change.
     IsrChangeRefused,
     /// The controller confirmed an ISR change to the leader.
-    IsrConfirmed {
-        isr: Vec<NodeName>,
-        partition_epoch: i32,
-    },
+    IsrConfirmed { isr: Vec<NodeName>, partition_epoch: i32 },
 }

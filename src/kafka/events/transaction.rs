@@ -11,37 +11,21 @@ use super::{DecisionReason, Failure};
 #[allow(missing_docs)]
 pub enum TransactionChange {
     /// The decision to commit or abort is durable (PrepareCommit or PrepareAbort).
-    Decided {
-        result: TransactionResult,
-        reason: DecisionReason,
-    },
+    Decided { result: TransactionResult, reason: DecisionReason },
     /// The transactional id has a new producer id or epoch. Producers with an earlier epoch are fenced.
-    ProducerSet {
-        producer: ProducerIdAndEpoch,
-    },
-    Begun {
-        producer: ProducerIdAndEpoch,
-    },
-    PartitionsAdded {
-        partitions: Vec<TopicPartition>,
-    },
+    ProducerSet { producer: ProducerIdAndEpoch },
+    /// A transaction started.
+    Begun { producer: ProducerIdAndEpoch },
+    /// These partitions were added to the transaction.
+    PartitionsAdded { partitions: Vec<TopicPartition> },
     /// The markers have been written to all partitions.
-    Completed {
-        result: TransactionResult,
-    },
+    Completed { result: TransactionResult },
     /// A request was rejected because its producer epoch is stale.
-    Fenced {
-        producer: ProducerIdAndEpoch,
-    },
+    Fenced { producer: ProducerIdAndEpoch },
     /// The transactional id was not used for `transactional.id.expiration.ms`, and was removed.
     Expired,
     /// Writing the marker to this partition failed and will be retried. Reported whenever the error changes.
-    MarkerRefused {
-        partition: TopicPartition,
-        error: Failure,
-    },
+    MarkerRefused { partition: TopicPartition, error: Failure },
     /// The marker was written to this partition after an earlier failure.
-    MarkerWritten {
-        partition: TopicPartition,
-    },
+    MarkerWritten { partition: TopicPartition },
 }

@@ -1,4 +1,4 @@
-//! Memory-safe decoding of Kafka messages, and the codecs of rarely used ones.
+//! Bounded decoding of Kafka messages, and the codecs of rarely used ones.
 //!
 //! The codecs of `kafka-protocol` are generic, so they are compiled in the crate that uses them, and optimising them is
 //! slow. Most messages are too rare to affect a trial's speed, so their codecs are instantiated here, in a crate that

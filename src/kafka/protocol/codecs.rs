@@ -62,10 +62,10 @@ macro_rules! codec {
 /// Implements the codecs of requests and their responses. A message with later versions has their layouts after its
 /// name.
 macro_rules! codecs {
-    ($how:ident: $($request:ident $([$($asked:ident)*])? $response:ident $([$($answered:ident)*])?)*) => {
+    ($how:ident: $($request:ident $([$($req:ident)*])? $response:ident $([$($resp:ident)*])?)*) => {
         $(
-            codec!($how $request, |version| $request::header_version(version) >= 2, [$($($asked)*)?]);
-            codec!($how $response, |version| $response::header_version(version) >= 1, [$($($answered)*)?]);
+            codec!($how $request, |version| $request::header_version(version) >= 2, [$($($req)*)?]);
+            codec!($how $response, |version| $response::header_version(version) >= 1, [$($($resp)*)?]);
         )*
     };
 }

@@ -102,7 +102,7 @@ impl ScramCredential {
     /// Derives a credential from a password, with the minimum iteration count.
     pub fn from_password(mechanism: ScramMechanism, password: &str, salt: Vec<u8>) -> Self {
         let iterations = ScramMechanism::MIN_ITERATIONS;
-        let count = NonZeroU32::new(iterations.cast_unsigned()).expect("it is not 0");
+        let count = NonZeroU32::new(iterations.cast_unsigned()).expect("MIN_ITERATIONS is not 0");
         let salted = mechanism.salted_password(password, &salt, count);
         Self::from_salted_password(mechanism, &salted, salt, iterations)
     }

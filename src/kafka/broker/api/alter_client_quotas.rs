@@ -1,7 +1,7 @@
 //! AlterClientQuotas, 0 to 1: sets or removes quotas of users, client ids and IP addresses.
 
 use kafka_protocol::messages::{
-    alter_client_quotas_request::EntryData as Asked,
+    alter_client_quotas_request::EntryData as RequestEntry,
     alter_client_quotas_response::{EntityData, EntryData},
 };
 
@@ -19,7 +19,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     call.answer(&services.quorum.ask_controller(request, handle).await?)
 }
 
-fn refuse(asked: Asked, code: ResponseError) -> EntryData {
+fn refuse(asked: RequestEntry, code: ResponseError) -> EntryData {
     let parts = asked.entity.into_iter().map(|part| {
         EntityData::default().with_entity_type(part.entity_type).with_entity_name(part.entity_name)
     });

@@ -28,7 +28,7 @@ pub enum Close {
     Message(#[from] MessageError),
     #[error("API {key} in version {version} is not served")]
     NotServed { key: i16, version: i16 },
-    #[error("the controller did not answer")]
+    #[error("the controller did not respond")]
     NoController,
     /// The request needs the active controller, which this node is not, or no longer is.
     #[error("this node is not the controller")]
@@ -40,7 +40,7 @@ pub enum Close {
     /// With `acks=0` there is no response to carry the error.
     #[error("a record sent with acks=0 was not appended")]
     Unacknowledged,
-    #[error("the client did not prove who it is")]
+    #[error("the client did not authenticate")]
     Unauthenticated,
 }
 
@@ -107,7 +107,7 @@ impl Call<'_> {
         Ok(decode_request(self.body.clone(), self.head.version)?)
     }
 
-    /// Decodes a request parts of which outlive the response. The body is copied first, because a slice would keep the
+    /// Decodes a request whose data outlives the response. The body is copied first, because a slice would keep the
     /// whole receive buffer alive.
     pub fn request_to_keep<R: Codec>(&self) -> Result<R, Close> {
         Ok(decode_request(Bytes::copy_from_slice(&self.body), self.head.version)?)

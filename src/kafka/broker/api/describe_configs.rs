@@ -113,7 +113,7 @@ fn with_place(services: &Services) -> Settings {
     ];
     for (name, value) in place {
         let Some(value) = value else { continue };
-        settings.set(name, &value).expect("the table has it, and a node cannot have a wrong one");
+        settings.set(name, &value).expect("a known setting with a validated value");
     }
     settings
 }

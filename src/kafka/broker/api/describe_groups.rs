@@ -7,7 +7,7 @@ use kafka_protocol::messages::describe_groups_response::DescribedGroup;
 use crate::api::{operations, prelude::*};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 6 };
-/// From here on an unknown group is an error.
+/// First version in which an unknown group is an error.
 const UNKNOWN_SINCE: i16 = 6;
 /// The state of a group that the coordinator does not know.
 const DEAD: &str = "Dead";

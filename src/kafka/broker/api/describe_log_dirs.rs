@@ -37,7 +37,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
                 .with_usable_bytes(free)
         }
         Err(error) => {
-            tracing::warn!(%error, "the room on the disk is not known");
+            tracing::warn!(%error, "failed to read the disk's free space");
             directory.with_error_code(ResponseError::KafkaStorageError.code())
         }
     };

@@ -2,7 +2,7 @@
 //! KIP-1226).
 
 use kafka_protocol::messages::{
-    describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as AskedGroup,
+    describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as RequestGroup,
     describe_share_group_offsets_response::{
         DescribeShareGroupOffsetsResponseGroup as Group,
         DescribeShareGroupOffsetsResponsePartition as PartitionData,
@@ -39,7 +39,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
 async fn describe(
     services: &Services,
     call: &Call<'_>,
-    asked: &AskedGroup,
+    asked: &RequestGroup,
 ) -> Result<Vec<Topic>, Refusal> {
     let group = shares::group(services, call, Operation::Describe, &asked.group_id)?;
     let image = services.metadata.applied_image();
@@ -80,7 +80,11 @@ async fn describe(
 }
 
 /// Returns the requested partitions, or all of the group's that the client may describe, with offsets unset.
-fn wanted(services: &Services, call: &Call<'_>, asked: &AskedGroup) -> Result<Vec<Topic>, Refusal> {
+fn wanted(
+    services: &Services,
+    call: &Call<'_>,
+    asked: &RequestGroup,
+) -> Result<Vec<Topic>, Refusal> {
     if asked.group_id.is_empty() {
         return Err(ResponseError::InvalidGroupId.into());
     }

@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use retrial_controller::Request as Asked;
+use retrial_controller::Request as ControllerRequest;
 use retrial_protocol::codecs::Request as WireRequest;
 use retrial_raft::{Request, Response, wire::Unfit};
 
@@ -30,7 +30,7 @@ pub(crate) async fn ask_controller<R>(
     quorum: &Quorum,
     call: &Call<'_>,
     request: R,
-    handle: fn(&mut Controller, Instant, Asked<R>, &mut Vec<ControllerEffect>),
+    handle: fn(&mut Controller, Instant, ControllerRequest<R>, &mut Vec<ControllerEffect>),
 ) -> Answer
 where
     R: WireRequest + Send + 'static,
@@ -39,7 +39,7 @@ where
 {
     let response = quorum.ask_controller(request, handle).await.unwrap_or_else(|NotController| {
         let answer = R::Response::default().into().not_controller();
-        R::Response::try_from(answer).expect("an answer stays of its kind")
+        R::Response::try_from(answer).expect("not_controller keeps the response type")
     });
     call.answer(&response)
 }

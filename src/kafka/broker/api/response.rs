@@ -103,7 +103,7 @@ impl Response {
         let mut chunk = vec![0; self.remaining.min(CHUNK_BYTES)];
         let mut filled = 0;
         while filled < chunk.len() {
-            let part = self.parts.front_mut().expect("the parts have what remains");
+            let part = self.parts.front_mut().expect("a part is left while bytes remain");
             filled += part.take_into(&mut chunk[filled..])?;
             if part.remaining() == 0 {
                 self.parts.pop_front();

@@ -21,16 +21,16 @@ macro_rules! acknowledgements {
     ($topics:expr) => {{
         let mut all = Vec::new();
         for topic in $topics {
-            for asked in topic.partitions.iter().filter(|it| !it.acknowledgement_batches.is_empty())
+            for data in topic.partitions.iter().filter(|it| !it.acknowledgement_batches.is_empty())
             {
-                let own = asked.acknowledgement_batches.iter().map(|batch| {
+                let own = data.acknowledgement_batches.iter().map(|batch| {
                     retrial_coordinator::share::Acknowledgement {
                         first: batch.first_offset,
                         last: batch.last_offset,
                         types: batch.acknowledge_types.clone(),
                     }
                 });
-                all.push(((topic.topic_id, asked.partition_index), own.collect::<Vec<_>>()));
+                all.push(((topic.topic_id, data.partition_index), own.collect::<Vec<_>>()));
             }
         }
         all

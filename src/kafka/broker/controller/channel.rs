@@ -125,7 +125,7 @@ impl ControllerChannel {
             let peer = connector.peer(config.node_address(endpoint), self.timeout);
             self.peer = Some((leader, peer));
         }
-        let (_, peer) = self.peer.as_mut().expect("made above");
+        let (_, peer) = self.peer.as_mut().expect("connected above");
         let answer = tokio::select! {
             biased;
             answer = peer.ask_bytes(frame) => Some(answer),

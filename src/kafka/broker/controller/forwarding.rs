@@ -202,7 +202,7 @@ impl ForwardingTask {
         let framed = encode_request(0, &client_id, CREATE_TOPICS_VERSION, &request);
         let Ok(framed) = framed else { return };
         if let Err(error) = self.send_envelope(&framed.freeze(), None).await {
-            tracing::debug!(topic = %topic.name, ?error, "controller not reached");
+            tracing::debug!(topic = %topic.name, ?error, "controller request failed");
             self.context.sleep(RETRY_PAUSE).await;
         }
     }
@@ -225,13 +225,13 @@ impl ForwardingTask {
                 None => answer.response_data.ok_or(Unanswered::GiveUp),
                 Some(ResponseError::NotController) => Err(Unanswered::TryAgain),
                 Some(error) => {
-                    tracing::debug!(?error, "the controller refuses an envelope");
+                    tracing::debug!(?error, "the controller rejected an envelope");
                     Err(Unanswered::GiveUp)
                 }
             },
             Err(PeerError::TimedOut) => Err(Unanswered::GiveUp),
             Err(error) => {
-                tracing::debug!(%error, "controller not reached");
+                tracing::debug!(%error, "controller request failed");
                 Err(Unanswered::TryAgain)
             }
         }

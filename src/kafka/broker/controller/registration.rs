@@ -101,7 +101,7 @@ impl Registration {
             () = context.shutdown.wait() => {}
             () = context.sleep(SHUTDOWN_TIMEOUT) => {
                 let broker = config.broker_id.0;
-                tracing::warn!(broker, "stopping without the controller's leave");
+                tracing::warn!(broker, "controlled shutdown timed out");
             }
         }
     }
@@ -218,7 +218,7 @@ impl RegistrationTask {
             }
             Err(reason) => {
                 let broker = self.context.config.broker_id.0;
-                tracing::debug!(broker, reason, "not heard by the controller");
+                tracing::debug!(broker, reason, "registration or heartbeat failed");
                 let silence = now.since(self.last_answer);
                 if self.registration.is_stopping() && silence >= timeout {
                     self.registration.may_stop.set(true);

@@ -74,7 +74,7 @@ fn replay_batch(
     for record in batch.records().into_iter().flatten().flatten() {
         let Some(key) = record.key.filter(|_| record.offset >= from) else { continue };
         if let Err(error) = coordinator.replay(now, producer, key, record.value) {
-            tracing::warn!(partition = %partition.id, %error, "record passed over");
+            tracing::warn!(partition = %partition.id, %error, "skipped an unreadable coordinator record");
         }
     }
 }

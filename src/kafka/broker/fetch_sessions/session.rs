@@ -205,7 +205,8 @@ impl Session {
     }
 
     fn read(&self, index: usize) -> Read {
-        let (key, known) = self.partitions.get_index(index).expect("it has this index");
+        let (key, known) =
+            self.partitions.get_index(index).expect("the index is within the session");
         Read { index, rank: known.rank, key: key.clone(), ask: known.ask }
     }
 

@@ -80,7 +80,7 @@ enum Control {
 
 fn encoded(message: &impl Encodable) -> Bytes {
     let mut value = BytesMut::new();
-    message.encode(&mut value, VERSION).expect("the version is one of the message's");
+    message.encode(&mut value, VERSION).expect("the message supports this version");
     value.freeze()
 }
 
@@ -106,7 +106,7 @@ pub(crate) fn encode(
     let bytes = writer.bytes.freeze();
     assert!(
         decode(bytes.clone()).is_ok_and(|read| read.image == *image),
-        "a snapshot of the metadata does not give back the image of which it was made"
+        "a metadata snapshot does not decode to the image that it was made from"
     );
     bytes
 }
@@ -148,7 +148,9 @@ pub fn decode(bytes: Bytes) -> Result<Contents, SnapshotError> {
                     let value = record.map_err(failed)?.value.unwrap_or_default();
                     match MetadataRecord::decode(&value) {
                         Ok(record) => contents.image.apply(record),
-                        Err(error) => tracing::warn!(%error, "metadata record passed over"),
+                        Err(error) => {
+                            tracing::warn!(%error, "skipped an unreadable metadata record")
+                        }
                     }
                 }
             }

@@ -106,7 +106,7 @@ impl Loaded {
                             report(offset, pending.applied(image));
                         }
                     }
-                    Err(error) => tracing::warn!(%error, "metadata record passed over"),
+                    Err(error) => tracing::warn!(%error, "skipped an unreadable metadata record"),
                 }
             }
             self.end = batch.header.next_offset();

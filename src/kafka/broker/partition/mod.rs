@@ -5,7 +5,7 @@ pub(crate) mod error_codes;
 pub(crate) mod idle;
 pub(crate) mod isr_changes;
 pub(crate) mod log_view;
-#[expect(clippy::module_inception, reason = "the room is named for its one type")]
+#[expect(clippy::module_inception, reason = "the module is named after its main type")]
 pub(crate) mod partition;
 pub(crate) mod partitions;
 pub(crate) mod read;

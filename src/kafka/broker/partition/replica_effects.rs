@@ -222,7 +222,7 @@ impl PartitionState {
             }
             Err(AppendError::Log(error)) => after.failed = Some(error),
             Err(error) => {
-                tracing::warn!(partition = %partition.id, %error, "fetched records refused");
+                tracing::warn!(partition = %partition.id, %error, "failed to append fetched records");
                 let PartitionState { log, replica, .. } = self;
                 replica.handle_append_failed(partition.replica_context(&ReplicaLog(log)));
             }

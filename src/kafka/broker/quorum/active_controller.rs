@@ -200,7 +200,7 @@ fn report_refusals(response: &ControllerResponse) {
         for topic in response.topics.iter().filter(|topic| topic.error_code != 0) {
             let name = topic.name.as_str();
             let code = topic.error_code;
-            tracing::error!(topic = name, code, message = ?topic.error_message, "topic not created");
+            tracing::error!(topic = name, code, message = ?topic.error_message, "failed to create an initial topic");
         }
     }
 }

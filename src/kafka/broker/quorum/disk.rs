@@ -93,7 +93,7 @@ pub(super) fn append_fetched(log: &mut Log, records: &[u8], now: WallTime) -> Re
         Ok(_) => Ok(()),
         Err(AppendError::Log(error)) => Err(error),
         Err(error) => {
-            tracing::warn!(%error, "metadata from the leader passed over");
+            tracing::warn!(%error, "skipped fetched metadata records");
             Ok(())
         }
     }
@@ -153,7 +153,7 @@ pub(super) fn append_leader_change(
         .with_voters(change.voters.iter().map(voter).collect())
         .with_granting_voters(change.granting.iter().map(voter).collect());
     let mut value = BytesMut::new();
-    message.encode(&mut value, LEADER_CHANGE_VERSION).expect("the version is one of the message's");
+    message.encode(&mut value, LEADER_CHANGE_VERSION).expect("the message supports this version");
     let mut key = BytesMut::new();
     key.put_slice(&LEADER_CHANGE_KEY);
     let mut batch = BatchBuilder::new(Compression::None, BATCH_LIMIT);
@@ -172,7 +172,7 @@ pub(super) fn read(log: &Log, from: Offset, max_bytes: i32) -> Bytes {
     match log.read(from, bytes, end, MinOneMessage::Yes) {
         Ok(read) => read.records,
         Err(error) => {
-            tracing::warn!(%error, "metadata not read");
+            tracing::warn!(%error, "failed to read the metadata log");
             Bytes::new()
         }
     }

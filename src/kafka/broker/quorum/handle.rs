@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use retrial_controller::Request as Asked;
+use retrial_controller::Request as ControllerRequest;
 use retrial_protocol::codecs::Request as WireRequest;
 use retrial_raft::{Correlation, QuorumConfig, ReplicaKey, ReplicaProgress, Request, Response};
 use tokio::sync::{mpsc, oneshot};
@@ -105,14 +105,14 @@ impl Quorum {
         let (sender, answer) = oneshot::channel();
         self.put(Input::Decide(Box::new(decide), sender));
         let answer = answer.await.map_err(|_| NotController)?;
-        Ok(A::try_from(answer).expect("a request is answered as its kind is"))
+        Ok(A::try_from(answer).expect("the response type matches the request"))
     }
 
     /// Like `decide`, for a handler that needs no randomness.
     pub(crate) async fn ask_controller<R>(
         &self,
         request: R,
-        handle: fn(&mut Controller, Instant, Asked<R>, &mut Vec<ControllerEffect>),
+        handle: fn(&mut Controller, Instant, ControllerRequest<R>, &mut Vec<ControllerEffect>),
     ) -> Result<R::Response, NotController>
     where
         R: WireRequest + Send + 'static,

@@ -14,7 +14,7 @@ impl Windows {
     pub(crate) fn of(settings: &Settings, quota: &str) -> Self {
         let count = settings.int(&format!("{quota}.window.num"));
         let seconds = settings.int(&format!("{quota}.window.size.seconds"));
-        let count = u32::try_from(count).expect("the table has its range");
+        let count = u32::try_from(count).expect("the settings table bounds the window count");
         Windows { count, length: Duration::from_secs(seconds.unsigned_abs()) }
     }
 

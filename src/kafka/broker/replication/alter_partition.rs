@@ -5,7 +5,7 @@
 
 use kafka_protocol::messages::{
     alter_partition_request::{BrokerState, PartitionData, TopicData},
-    alter_partition_response::PartitionData as PartitionAnswer,
+    alter_partition_response::PartitionData as PartitionResult,
 };
 use retrial_metadata::LeaderRecoveryState;
 use retrial_replica::{AlteredPartition, Brokers};
@@ -69,12 +69,12 @@ impl AlterPartitionTask {
     }
 
     /// Returns the controller's results by partition; empty if the request failed as a whole.
-    async fn ask(&mut self, changes: &[IsrChange]) -> SortedMap<(Uuid, i32), PartitionAnswer> {
+    async fn ask(&mut self, changes: &[IsrChange]) -> SortedMap<(Uuid, i32), PartitionResult> {
         let request = self.request(changes);
         match self.channel.ask(VERSION, &request).await {
             Ok(response) => answers(response),
             Err(error) => {
-                tracing::debug!(%error, "controller not reached");
+                tracing::debug!(%error, "controller request failed");
                 SortedMap::new()
             }
         }
@@ -103,7 +103,7 @@ impl AlterPartitionTask {
             .with_topics(topics.collect())
     }
 
-    fn answer_replica(&self, change: &IsrChange, answer: &PartitionAnswer) {
+    fn answer_replica(&self, change: &IsrChange, answer: &PartitionResult) {
         let response = match answer.error_code {
             0 => Ok(AlteredPartition {
                 leader_epoch: LeaderEpoch(answer.leader_epoch),
@@ -124,7 +124,7 @@ impl AlterPartitionTask {
     }
 }
 
-fn answers(response: AlterPartitionResponse) -> SortedMap<(Uuid, i32), PartitionAnswer> {
+fn answers(response: AlterPartitionResponse) -> SortedMap<(Uuid, i32), PartitionResult> {
     if response.error_code != 0 {
         return SortedMap::new();
     }

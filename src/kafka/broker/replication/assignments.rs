@@ -114,7 +114,7 @@ impl Assignments {
             Ok(answer) if answer.error_code == 0 => answer,
             answer => {
                 let error = answer.map(|answer| answer.error_code);
-                tracing::debug!(broker = self.node().0, ?error, "directories not taken");
+                tracing::debug!(broker = self.node().0, ?error, "AssignReplicasToDirs failed");
                 self.state.lock().to_tell.extend(replicas);
                 return false;
             }

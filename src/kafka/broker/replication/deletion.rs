@@ -45,7 +45,7 @@ impl Deletion {
             self.logs.partitions.remove(&partition.id);
             self.fetchers.forget(&partition.id);
             remove_partition(context, &partition.id, partition.topic_id, delay)?;
-            tracing::info!(broker = self.logs.context.config.broker_id.0, partition = %partition.id, "partition given up");
+            tracing::info!(broker = self.logs.context.config.broker_id.0, partition = %partition.id, "replica removed");
             some = true;
         }
         if some {

@@ -243,7 +243,7 @@ fn answer_replica(
 ) {
     let Asked { partition, request, .. } = asked;
     if let Err(error) = &answer {
-        tracing::debug!(partition = %partition.id, leader = request.leader.0, %error, "not fetched");
+        tracing::debug!(partition = %partition.id, leader = request.leader.0, %error, "replica fetch failed");
     }
     let mut state = partition.lock();
     if partition.is_retired() {
@@ -271,7 +271,7 @@ fn answer_replica(
 }
 
 fn fail_all(to: &Surroundings, asked: &[Asked<'_>], error: &PeerError, truncated: &mut Truncated) {
-    tracing::debug!(%error, "leader not reached");
+    tracing::debug!(%error, "request to the leader failed");
     for asked in asked {
         let answer = Err(ResponseError::NetworkException);
         answer_replica(&*to.context.events, asked, answer, &[], truncated);
@@ -319,7 +319,7 @@ async fn ask_epochs(
 ) {
     let topics = by_topic(asked, |asked| {
         let Question::EpochEnd(epoch) = asked.request.question else {
-            unreachable!("sorted by kind")
+            unreachable!("the caller selects only EpochEnd")
         };
         OffsetForLeaderPartition::default()
             .with_partition(asked.partition.id.partition)

@@ -42,7 +42,9 @@ impl Replicas {
                 None => {
                     shared.take_if(|(of, _)| *of != topic_id);
                     let (_, config) = shared.get_or_insert_with(|| {
-                        let topic = image.topic_by_id(topic_id).expect("it has the partition");
+                        let topic = image
+                            .topic_by_id(topic_id)
+                            .expect("the image contains the changed partition");
                         (topic_id, self.opener.config(topic))
                     });
                     self.opener.open(id, topic_id, Arc::clone(config)).await?

@@ -1,7 +1,7 @@
 //! Async building blocks for all components of a node. Nothing here depends on Kafka.
 
 pub(crate) mod disk_queue;
-#[expect(clippy::module_inception, reason = "the room is named for its main type")]
+#[expect(clippy::module_inception, reason = "the module is named after its main type")]
 pub(crate) mod runtime;
 pub(crate) mod shutdown;
 pub(crate) mod signal;

@@ -64,7 +64,7 @@ impl Runtime {
     pub async fn compute<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         let (sender, receiver) = oneshot::channel();
         self.tasks.compute(Box::new(move || drop(sender.send(work())))).await;
-        receiver.await.expect("the work is done")
+        receiver.await.expect("compute runs the closure to completion")
     }
 
     /// Pushes the job onto the disk queue at that time.

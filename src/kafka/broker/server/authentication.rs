@@ -161,7 +161,7 @@ impl<'a> Authentication<'a> {
     ) -> Result<(Response, AuthenticationState), Close> {
         let (token, progress) = self.advance(started, token).map_err(|_| Close::Unauthenticated)?;
         let mut frame = BytesMut::with_capacity(4 + token.len());
-        frame.put_u32(u32::try_from(token.len()).expect("messages of mechanisms are short"));
+        frame.put_u32(u32::try_from(token.len()).expect("a SASL token is smaller than 4 GiB"));
         frame.put_slice(&token);
         Ok((frame.into(), progress))
     }

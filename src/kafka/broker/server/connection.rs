@@ -39,9 +39,9 @@ const FAILURE_DELAY: Duration = Duration::from_millis(100);
 /// Why a connection ended.
 #[derive(Debug, thiserror::Error)]
 enum End {
-    #[error("the client has closed it")]
+    #[error("closed by the client")]
     ByClient,
-    #[error("connections.max.idle.ms passed")]
+    #[error("idle for connections.max.idle.ms")]
     Idle,
     #[error("the broker is stopping")]
     Stopping,
@@ -53,12 +53,12 @@ enum End {
     NoRoom(#[from] NoRoom),
     #[error("connection lost: {0}")]
     Lost(#[from] io::Error),
-    #[error("connections.max.reauth.ms passed")]
+    #[error("the SASL session expired (connections.max.reauth.ms)")]
     SessionOver,
     #[error("authentication failed: {0}")]
     NotAuthenticated(String),
     /// Part of the response has already been sent, so the error cannot be reported to the client.
-    #[error("records promised cannot be read: {0}")]
+    #[error("failed to read records while sending a response: {0}")]
     Records(io::Error),
 }
 
@@ -119,7 +119,7 @@ impl Server {
         let Services { context, quotas, .. } = &*self.services;
         let delay = quotas.admit(context.now(), &peer.host);
         if self.quotas.has_limits() && !delay.is_zero() {
-            tracing::debug!(%peer, "closed soon: its address connects too often");
+            tracing::debug!(%peer, "closing: the address exceeds its connection rate quota");
             let pause = context.sleep(delay);
             let refuse = async move {
                 pause.await;

@@ -47,7 +47,7 @@ struct Counted {
 
 /// The request was evicted, or exceeds the limit by itself.
 #[derive(Debug, thiserror::Error)]
-#[error("queued.max.request.bytes is reached, and this request made no progress for longest")]
+#[error("queued.max.request.bytes is exceeded, and this request has been stalled the longest")]
 pub(crate) struct NoRoom;
 
 impl RequestMemory {

@@ -25,18 +25,17 @@ pub(crate) trait StateRequest: Request<Response: Send> + Send + Sync {
 /// in the response.
 macro_rules! state_request {
     (
-        $request:ident in $asked:ident::$topic:ident, $response:ident in $told:ident::$result:ident,
-        $put:expr, $take:expr, $tell:expr, $learn:expr
+        $request:ident in $req:ident::$topic:ident, $response:ident in $resp:ident::$result:ident,
+        $put:expr, $take:expr, $fill:expr, $read:expr
     ) => {
         impl StateRequest for $request {
             fn of(operations: &[Operation]) -> Self {
-                let put: fn(&mut $asked::PartitionData, &StateOperation) = $put;
+                let put: fn(&mut $req::PartitionData, &StateOperation) = $put;
                 let mut request = $request::default();
                 for same in operations.chunk_by(|one, next| one.0.topic == next.0.topic) {
-                    let mut topic = $asked::$topic::default().with_topic_id(same[0].0.topic);
+                    let mut topic = $req::$topic::default().with_topic_id(same[0].0.topic);
                     for (key, operation) in same {
-                        let mut data =
-                            $asked::PartitionData::default().with_partition(key.partition);
+                        let mut data = $req::PartitionData::default().with_partition(key.partition);
                         put(&mut data, operation);
                         topic.partitions.push(data);
                     }
@@ -47,14 +46,14 @@ macro_rules! state_request {
             }
 
             fn operations(self) -> Vec<Operation> {
-                let take: fn(&$asked::PartitionData) -> StateOperation = $take;
+                let take: fn(&$req::PartitionData) -> StateOperation = $take;
                 let group = retrial_types::GroupId::from(self.group_id.as_str());
                 let mut operations = Vec::new();
-                for asked in self.topics {
-                    operations.extend(asked.partitions.iter().map(|data| {
+                for topic in self.topics {
+                    operations.extend(topic.partitions.iter().map(|data| {
                         let group = group.clone();
                         (
-                            ShareKey { group, topic: asked.topic_id, partition: data.partition },
+                            ShareKey { group, topic: topic.topic_id, partition: data.partition },
                             take(data),
                         )
                     }));
@@ -63,15 +62,15 @@ macro_rules! state_request {
             }
 
             fn response(results: &[(ShareKey, StateResult)], version: i16) -> $response {
-                let tell: fn(&mut $told::PartitionResult, &ShareState, i16) = $tell;
+                let fill: fn(&mut $resp::PartitionResult, &ShareState, i16) = $fill;
                 let mut response = $response::default();
                 for same in results.chunk_by(|one, next| one.0.topic == next.0.topic) {
-                    let mut topic = $told::$result::default().with_topic_id(same[0].0.topic);
+                    let mut topic = $resp::$result::default().with_topic_id(same[0].0.topic);
                     for (key, result) in same {
                         let mut data =
-                            $told::PartitionResult::default().with_partition(key.partition);
+                            $resp::PartitionResult::default().with_partition(key.partition);
                         match result {
-                            Ok(state) => tell(&mut data, state, version),
+                            Ok(state) => fill(&mut data, state, version),
                             Err(refusal) => (data.error_code, data.error_message) = fields(refusal),
                         }
                         topic.partitions.push(data);
@@ -82,14 +81,14 @@ macro_rules! state_request {
             }
 
             fn results(response: $response) -> BTreeMap<(Uuid, i32), StateResult> {
-                let learn: fn(&$told::PartitionResult) -> ShareState = $learn;
+                let read: fn(&$resp::PartitionResult) -> ShareState = $read;
                 let mut results = BTreeMap::new();
                 for topic in response.results {
                     for data in topic.partitions {
                         let message = data.error_message.as_deref().map(str::to_owned);
                         let result = match ResponseError::try_from_code(data.error_code) {
                             Some(error) => Err(Refusal { error, message }),
-                            None => Ok(learn(&data)),
+                            None => Ok(read(&data)),
                         };
                         results.insert((topic.topic_id, data.partition), result);
                     }

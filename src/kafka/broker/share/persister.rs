@@ -121,7 +121,11 @@ impl Persister {
         };
         peer.moved_to(address);
         let answer = peer.ask(R::newest_version(), request).await;
-        answer.inspect_err(|error| tracing::debug!(%error, "no answer about a share group")).ok()
+        answer
+            .inspect_err(
+                |error| tracing::debug!(%error, "share group request to another broker failed"),
+            )
+            .ok()
     }
 }
 

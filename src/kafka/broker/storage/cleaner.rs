@@ -190,7 +190,7 @@ impl Cleaner {
         if !matches!(error, LogError::Corrupt { .. }) {
             return self.logs.context.fail(error);
         }
-        tracing::warn!(partition = %partition.id, %error, "not cleaned any more");
+        tracing::warn!(partition = %partition.id, %error, "log marked as uncleanable");
         partition.is_unreadable.store(true, Ordering::Relaxed);
         drop(log);
         self.discard(partition);

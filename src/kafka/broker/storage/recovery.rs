@@ -76,7 +76,7 @@ fn warn_of_cut(node: BrokerId, id: &TopicPartition, recovery: &Recovery) {
     let node = node.0;
     let records = upto - offset;
     tracing::warn!(
-        "broker {node}: {id} was damaged at offset {offset}, and {records} records from there on were cut off ({bytes} bytes)"
+        "broker {node}: {id} is corrupt at offset {offset}: truncated {records} records ({bytes} bytes)"
     );
 }
 

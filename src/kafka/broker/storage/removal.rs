@@ -94,7 +94,7 @@ fn free_name(context: &Context, id: &TopicPartition, topic_id: Uuid, suffix: &st
         // Legal names are ASCII.
         format!("{}{rest}", &topic[..topic.len().min(MAX_NAME - rest.len())])
     });
-    names.find(|name| context.disk.list(name).is_err()).expect("the disk has not that many")
+    names.find(|name| context.disk.list(name).is_err()).expect("some counter value is unused")
 }
 
 fn move_dir(context: &Context, from: &str, to: &str) -> Result<(), LogError> {

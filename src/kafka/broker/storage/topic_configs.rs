@@ -16,7 +16,7 @@ pub(crate) fn topic_config(broker: &BrokerConfig, topic: &TopicImage) -> TopicCo
     let mut settings = Settings::new(Side::Topic);
     for (name, value) in &topic.config {
         if let Err(error) = settings.set(name, value) {
-            tracing::warn!(topic = %topic.name, %error, "topic setting passed over");
+            tracing::warn!(topic = %topic.name, %error, "ignored an invalid topic setting");
         }
     }
     defaults.over(&settings).unwrap_or_else(|_| defaults.clone())

@@ -79,7 +79,7 @@ impl MarkerTask {
         let errors = match answer {
             Ok(response) => errors(response),
             Err(error) => {
-                tracing::debug!(%error, "markers not sent");
+                tracing::debug!(%error, "WriteTxnMarkers failed");
                 reached!("markers: reports a request without an answer, to be sent again");
                 let report = |marker| self.report_all(marker, ResponseError::NetworkException);
                 return markers.iter().for_each(report);

@@ -2,8 +2,8 @@
 //! KIP-890).
 //!
 //! Without this a delayed Produce request could start a hanging transaction that no coordinator ever ends. The
-//! partition must already be part of the open transaction, or is added to it if the client supports transaction version
-//! 2. One task sends all verification requests.
+//! partition must already be part of the open transaction, or is added to it if the client supports transaction
+//! version 2. One task sends all verification requests.
 
 use std::cmp::Ordering;
 
@@ -226,7 +226,7 @@ impl VerificationTask {
 
 fn handle_answer(questions: Vec<Question>, answer: Answer<Question>) {
     let answer = answer.map_err(|error| {
-        tracing::debug!(%error, "transactions not verified");
+        tracing::debug!(%error, "transaction verification failed");
         ResponseError::NetworkException
     });
     let answer = answer.and_then(|response| {

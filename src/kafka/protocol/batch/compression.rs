@@ -90,7 +90,7 @@ impl Compression {
             }
             Compression::Zstd => zstd::stream::copy_encode(&plain[..], out.writer(), ZSTD_LEVEL),
         };
-        packed.expect("compressing from memory into memory has nothing to fail on");
+        packed.expect("in-memory compression cannot fail");
     }
 
     /// Decompresses `packed`. Fails if the result exceeds `most` bytes. An uncompressed payload is returned without a

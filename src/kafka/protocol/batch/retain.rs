@@ -58,7 +58,8 @@ pub fn retain(
         attributes,
         base_timestamp: base,
         max_timestamp: if append_time { header.max_timestamp } else { latest },
-        record_count: i32::try_from(records.len()).expect("no more than there were"),
+        record_count: i32::try_from(records.len())
+            .expect("at most as many records as the original batch"),
         ..*header
     };
     Ok(finish(changed, batch))
