@@ -27,13 +27,13 @@ fn missing() -> io::Error {
 impl MemoryDisk {
     /// Modifies a file directly, bypassing the code under test. Panics if the file does not exist.
     pub fn edit(&self, path: &str, change: impl FnOnce(&mut Vec<u8>)) {
-        let file = self.files.lock().get(path).cloned().expect("the file is there");
+        let file = self.files.lock().get(path).cloned().expect("the file exists");
         change(&mut file.lock());
     }
 
     /// Returns a file's contents. Panics if the file does not exist.
     pub fn bytes(&self, path: &str) -> Vec<u8> {
-        let file = self.files.lock().get(path).cloned().expect("the file is there");
+        let file = self.files.lock().get(path).cloned().expect("the file exists");
         file.lock().clone()
     }
 

@@ -41,7 +41,7 @@ impl Timers {
         let mut sleep = self.sleep.lock();
         if self.register(&mut sleep, nanos, waker).is_ready() {
             let registered = self.register(&mut sleep, self.now() + 1, waker);
-            assert!(registered.is_pending(), "a deadline ahead is always pending");
+            assert!(registered.is_pending(), "a future deadline is always pending");
         }
     }
 

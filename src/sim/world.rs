@@ -156,7 +156,7 @@ impl World {
     pub fn add_machine(&self, name: &str, options: MachineOptions) {
         let shared = &self.shared;
         let mut machines = shared.machines.lock();
-        assert!(!machines.contains_key(name), "machine {name} is added once");
+        assert!(!machines.contains_key(name), "machine {name} exists already");
         let host = shared.fabric.add_host(name);
         let rng = shared.rng.child(name).stream("disk");
         let timers = shared.timers.clone();
@@ -184,7 +184,7 @@ impl World {
         let machine = shared.machine(name);
         let process = {
             let mut life = machine.life.lock();
-            assert!(life.process.is_none(), "machine {name} is started while it is stopped");
+            assert!(life.process.is_none(), "machine {name} is already running");
             life.starts += 1;
             let node = shared.handle.create_node().name(name).build();
             let process = Arc::new(Process::new(machine.host.clone(), life.starts, node));

@@ -48,7 +48,7 @@ fn a_share_group_of_javas_client_and_tool_is_as_with_kafka() {
     insta::assert_snapshot!(before + &run(&broker, "after"));
 }
 
-/// The application and the broker are killed in turn. Each word must be counted exactly once all the same.
+/// The application and the broker are killed in turn. Each word must be counted exactly once regardless.
 #[test]
 #[ignore = "needs Java and Maven"]
 fn kafka_streams_counts_each_word_once_through_kills_and_restarts() {

@@ -175,7 +175,7 @@ async fn writes_to_a_closed_peer_fail_in_the_end(env: Env) {
 
 async fn connecting_where_nobody_listens_is_refused(env: Env) {
     let address = listen(&env).await.local_address();
-    let error = env.network.connect(address).await.err().expect("nobody answers");
+    let error = env.network.connect(address).await.err().expect("nothing listens");
     assert_eq!(error.kind(), ErrorKind::ConnectionRefused);
 }
 

@@ -73,7 +73,7 @@ impl Stranger {
     pub async fn correlation(&mut self, within: Duration) -> i32 {
         match self.outcome(within).await {
             Outcome::Answer(mut frame) => frame.get_i32(),
-            other => panic!("expected an answer, got {other:?}"),
+            other => panic!("expected a response, got {other:?}"),
         }
     }
 
@@ -81,7 +81,7 @@ impl Stranger {
         self.send(&frame_of(9, version, request)).await;
         match self.outcome(Duration::from_secs(60)).await {
             Outcome::Answer(frame) => decode_response(frame, 9, version).unwrap(),
-            other => panic!("expected an answer, got {other:?}"),
+            other => panic!("expected a response, got {other:?}"),
         }
     }
 }

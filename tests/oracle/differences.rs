@@ -27,13 +27,13 @@ const fn only_here(case: Text, here: Text, because: Text) -> Difference {
 const GROUPS: Text = "the newer group protocols are missing";
 const VOTERS: Text = "the voters are fixed, and are the brokers of one process";
 const RELEASE: Text = "a new cluster has the metadata of Kafka 4.0";
-const REASON: Text = "the answer says why, where Kafka's has no text";
+const REASON: Text = "the response has an error message, where Kafka's has none";
 const TRIALS: Text = "no client reads it, and the packets of trials stay as they are";
 const LOGGERS: Text = "the levels of loggers cannot be changed";
 const CORDONED: Text = "no directory can be cordoned";
 const TIMES: Text = "the producer's times would be lost";
-const REPEATED: Text = "a repeated question is answered twice";
-const ANSWERED: Text = "a wrong request gets an answer that says so";
+const REPEATED: Text = "a duplicate entry gets two results";
+const ANSWERED: Text = "an invalid request gets an error response";
 
 pub const MEANT: &[Difference] = &[
     only_kafka("api_versions", "DelegationToken", "there are no delegation tokens"),

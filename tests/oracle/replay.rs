@@ -47,7 +47,7 @@ fn the_broker_answers_as_apache_kafka() {
     if kafka.is_none() && only.is_empty() {
         for version in offered.iter().filter(|version| !asked.contains(version)) {
             let name = ApiKey::try_from(version.0).unwrap();
-            problems += &format!("no case asks {name:?} in version {}\n", version.1);
+            problems += &format!("no case sends {name:?} in version {}\n", version.1);
         }
     }
     assert!(problems.is_empty(), "- Apache Kafka, + this broker\n{problems}");
@@ -78,7 +78,7 @@ fn compare(case: &str, kafka: &str, got: &str) -> String {
     let (old, new): (Vec<_>, Vec<_>) = (kafka.lines().collect(), got.lines().collect());
     let changes = capture_diff_slices(Algorithm::Myers, &old, &new);
     let meant: Vec<_> = MEANT.iter().filter(|meant| meant.case == case).collect();
-    assert!(meant.iter().all(|meant| meant.here != Some("")), "{case}: any answer would do");
+    assert!(meant.iter().all(|meant| meant.here != Some("")), "{case}: it matches any line");
     let mut seen = Vec::new();
     let mut problems = String::new();
     for part in group_diff_ops(changes, CONTEXT) {

@@ -159,7 +159,7 @@ impl<'a> Session<'a> {
             if let Some(answer) = answer.filter(&is_expected) {
                 return answer;
             }
-            assert!(begin.elapsed() < PATIENCE, "{request:?} is not answered as expected");
+            assert!(begin.elapsed() < PATIENCE, "{request:?} got no expected response");
             sleep(Duration::from_millis(20));
         }
     }
@@ -264,7 +264,7 @@ impl<'a> Session<'a> {
             Ok(frame) => Some(frame),
             Err(error) => {
                 let closed = [ErrorKind::UnexpectedEof, ErrorKind::ConnectionReset];
-                assert!(closed.contains(&error.kind()), "no answer: {error}");
+                assert!(closed.contains(&error.kind()), "no response: {error}");
                 self.connections[connection] = None;
                 None
             }

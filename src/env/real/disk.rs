@@ -58,7 +58,7 @@ impl RealDisk {
 /// Rejects the data directory itself, and any path that could escape from it.
 fn entry(path: &str) -> io::Result<&str> {
     if path.split('/').any(|part| matches!(part, "" | "." | "..")) {
-        return Err(io::Error::new(ErrorKind::InvalidInput, format!("{path}: not a path")));
+        return Err(io::Error::new(ErrorKind::InvalidInput, format!("{path}: invalid path")));
     }
     Ok(path)
 }

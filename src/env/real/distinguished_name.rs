@@ -56,7 +56,7 @@ fn attribute(mut pair: &[u8]) -> Option<String> {
         (keyword, _) => {
             let name = keyword.map_or_else(|| dotted(id), |keyword| Some(keyword.to_owned()))?;
             let hex = value.whole.iter().fold(String::new(), |mut hex, byte| {
-                write!(hex, "{byte:02x}").expect("a string takes everything");
+                write!(hex, "{byte:02x}").expect("writing to a String cannot fail");
                 hex
             });
             format!("{name}=#{hex}")

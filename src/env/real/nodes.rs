@@ -114,7 +114,7 @@ impl NodeSockets {
         let longest = LONGEST_PATH - socket(u16::MAX).len() - 1;
         if directory.as_os_str().len() > longest {
             let message =
-                format!("its path may have {longest} bytes at most, because of the sockets in it");
+                format!("its path must not exceed {longest} bytes, because it holds Unix sockets");
             return Err(io::Error::new(ErrorKind::InvalidInput, message));
         }
         Ok(NodeSockets { directory, is_connected: watch::channel(true).0 })

@@ -46,19 +46,19 @@ pub struct TlsSettings<'a> {
 /// Invalid TLS settings. The messages never include key material.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    #[error("there is no certificate in PEM")]
+    #[error("no certificate in PEM format")]
     NoCertificate,
-    #[error("there is no certificate in PEM that clients' certificates could be signed with")]
+    #[error("no trusted CA certificate in PEM format for verifying clients")]
     NoTrusted,
     #[error("the private key is encrypted, which is not supported: decrypt it with `openssl pkey`")]
     EncryptedKey,
-    #[error("there is no private key in PEM: {0}")]
+    #[error("no private key in PEM format: {0}")]
     NoKey(pem::Error),
-    #[error("the certificate has no readable name")]
+    #[error("the certificate has no readable subject")]
     NoName,
-    #[error("a certificate is damaged: {0}")]
+    #[error("malformed certificate: {0}")]
     Damaged(pem::Error),
-    #[error("certificates of clients cannot be checked: {0}")]
+    #[error("cannot verify client certificates: {0}")]
     Verifier(#[from] rustls::server::VerifierBuilderError),
     #[error(transparent)]
     Refused(#[from] rustls::Error),
@@ -154,9 +154,8 @@ impl Handshake for Tls {
 
 /// Returns the certificate's subject as a distinguished name.
 fn subject(certificate: &CertificateDer<'_>) -> io::Result<String> {
-    readable_subject(certificate).ok_or_else(|| {
-        io::Error::new(io::ErrorKind::InvalidData, "the client's name is unreadable")
-    })
+    readable_subject(certificate)
+        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "malformed certificate subject"))
 }
 
 fn readable_subject(certificate: &CertificateDer<'_>) -> Option<String> {

@@ -117,7 +117,7 @@ impl Settings {
 
     fn row(&self, name: &str) -> &'static Row {
         table::find(self.side, name)
-            .unwrap_or_else(|| panic!("the {} table has a row `{name}`", self.side))
+            .unwrap_or_else(|| panic!("the {} table has no row `{name}`", self.side))
     }
 
     /// Returns the value as it was given, or the default. Panics if the table does not have the name.

@@ -177,7 +177,7 @@ impl DiskControl {
     /// # Panics
     /// If the machine is running, because the effect on its process would be undefined.
     pub fn wipe(&self) {
-        assert!(!self.storage.in_use(), "a disk is wiped while its machine is stopped");
+        assert!(!self.storage.in_use(), "cannot wipe the disk of a running machine");
         self.note(6);
         self.storage.wipe();
     }

@@ -214,7 +214,7 @@ mod tests {
     #[test]
     fn the_newest_generation_owns_a_partition_that_two_members_claim() {
         let mut both = members(&shares("a: t-0; b: t-0 t-1"), &["t"]);
-        assert_eq!(assigned(&both, &[("t", 2)]), shares("a:; b: t-1"), "both give it up");
+        assert_eq!(assigned(&both, &[("t", 2)]), shares("a:; b: t-1"), "both revoke it");
         both[0].generation = GenerationId(2);
         assert_eq!(assigned(&both, &[("t", 2)]), shares("a: t-0; b: t-1"));
     }

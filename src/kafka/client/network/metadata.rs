@@ -164,7 +164,7 @@ impl Metadata {
         }
     }
 
-    /// Replaces the topics that refreshes ask for.
+    /// Replaces the topics that refreshes request.
     pub(crate) fn set_wanted(&mut self, wanted: WantedTopics) {
         if self.wanted != wanted {
             self.wanted = wanted;

@@ -398,12 +398,12 @@ impl<C> NetworkClient<C> {
     fn receive(&mut self, node: NodeKey, mut frame: Bytes, now: Instant) -> io::Result<()> {
         let channel = self.channels.get_mut(&node).expect("the node that is polled");
         let request =
-            channel.in_flight.pop_front().ok_or_else(|| invalid("an answer to no request"))?;
+            channel.in_flight.pop_front().ok_or_else(|| invalid("unsolicited response"))?;
         let header = ResponseHeader::decode(&mut frame, request.response_header_version)
             .map_err(|_| invalid("unreadable response header"))?;
         if header.correlation_id != request.correlation {
             channel.in_flight.push_front(request);
-            return Err(invalid("an answer to another request"));
+            return Err(invalid("correlation id mismatch"));
         }
         match request.context {
             Some(context) => {

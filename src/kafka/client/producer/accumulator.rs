@@ -508,7 +508,7 @@ impl Accumulator {
         let count = i32::try_from(partitions.len()).ok()?;
         let sticky = &mut self.topics.get_mut(&place.topic)?.sticky;
         let mut parts: Vec<(i32, BatchBuilder)> = Vec::new();
-        for record in batch.records().expect("the producer reads what it wrote itself") {
+        for record in batch.records().expect("the producer's own batch is valid") {
             let key = record.key.as_deref();
             let of_key = key.and_then(|key| partition_for_key(self.config.library, key, count));
             let number = of_key.unwrap_or_else(|| sticky.take_turn(partitions));

@@ -347,7 +347,7 @@ impl Batches {
             0 | 1 => whole.split(compression, halved),
             _ => Ok(parts),
         });
-        let parts = parts.expect("the producer reads what it wrote itself");
+        let parts = parts.expect("the producer's own batch is valid");
         let delivery = self.forget(&whole);
         let ids = self.accumulator.replace(whole, parts, self.idempotence.as_mut());
         delivery.resolve(BatchOutcome::Split(self.parts(&ids)));

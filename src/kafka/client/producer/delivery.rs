@@ -79,7 +79,7 @@ impl Delivery {
     pub(crate) fn resolve(&self, outcome: BatchOutcome) {
         let wakers = {
             let mut state = self.0.lock();
-            assert!(state.outcome.is_none(), "a batch ends once");
+            assert!(state.outcome.is_none(), "a batch completed twice");
             state.outcome = Some(outcome);
             std::mem::take(&mut state.wakers)
         };

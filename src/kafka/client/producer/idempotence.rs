@@ -156,7 +156,7 @@ impl Idempotence {
         batch.set_sequence(identity, sequence);
     }
 
-    /// Tracks a part of a split batch, which takes over its share of the sequence numbers.
+    /// Tracks a part of a split batch, which inherits its share of the sequence numbers.
     pub(crate) fn track(&mut self, batch: &ProducerBatch) {
         if let Some(sequence) = batch.sequence {
             self.state(&batch.partition).in_flight.insert(sequence, batch.id);

@@ -11,259 +11,259 @@ pub(super) mod tiered;
 
 settings! {
     modelled "add.partitions.to.txn.retry.backoff.max.ms": int(0) => "100",
-        "How long a partition leader tries to add its partition to a transaction while the last one ends.";
+        "How long a leader keeps retrying to add its partition to a transaction while the producer's previous transaction is completing.";
     modelled "add.partitions.to.txn.retry.backoff.ms": int(1) => "20",
-        "How long a partition leader waits before it tries again to add its partition to a transaction.";
+        "Backoff between a leader's attempts to add its partition to a transaction.";
     other "advertised.listeners": LIST => "",
-        "The addresses clients are told.";
+        "The addresses that the broker advertises to clients.";
     other "alter.config.policy.class.name": CLASS => "",
-        "Code that may refuse changes of settings.";
+        "Plug-in class that can reject configuration changes.";
     other "alter.log.dirs.replication.quota.window.num": int(1) => "11",
-        "Windows over which copying between log directories is averaged.";
+        "Number of samples for the quota on moving replicas between log directories.";
     other "alter.log.dirs.replication.quota.window.size.seconds": int(1) => "1",
-        "Length of such a window.";
+        "Length of each sample for the quota on moving replicas between log directories.";
     modelled "auto.create.topics.enable": BOOLEAN => "true",
-        "Whether asking for a topic's metadata creates it.";
+        "Whether a metadata request for an unknown topic creates it.";
     modelled "auto.leader.rebalance.enable": BOOLEAN => "true",
-        "Whether leadership returns to preferred replicas.";
+        "Whether the controller periodically moves leadership back to the preferred replicas.";
     other "background.threads": int(0) => "10",
-        "Threads for chores.";
+        "Threads for background tasks.";
     modelled "broker.heartbeat.interval.ms": int(0) => "2000",
-        "How often a broker tells the controller that it lives.";
+        "How often a broker sends a heartbeat to the controller.";
     other "broker.id": int(-1) => "-1",
-        "The broker's number.";
+        "The broker's id.";
     other "broker.rack": TEXT => "",
-        "Where the broker stands.";
+        "The broker's rack, for rack-aware replica placement and fetching.";
     modelled "broker.session.timeout.ms": int(0) => "9000",
-        "When the controller takes a silent broker for dead.";
+        "How long the controller waits for a heartbeat before it fences a broker.";
     other "client.quota.callback.class": CLASS => "",
-        "Code that sets clients' quotas.";
+        "Plug-in class that computes client quotas.";
     other "compression.gzip.level": int_to(-1, 9) => "-1",
-        "Default of topics' `compression.gzip.level`.";
+        "Default for the topic setting `compression.gzip.level`.";
     other "compression.lz4.level": int_to(1, 17) => "9",
-        "Default of topics' `compression.lz4.level`.";
+        "Default for the topic setting `compression.lz4.level`.";
     modelled "compression.type": one_of(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]) => "producer",
-        "Default of topics' `compression.type`.";
+        "Default for the topic setting `compression.type`.";
     other "compression.zstd.level": int_to(-131072, 22) => "3",
-        "Default of topics' `compression.zstd.level`.";
+        "Default for the topic setting `compression.zstd.level`.";
     modelled "connections.max.idle.ms": long(0) => "600000",
-        "When the broker closes a connection nobody uses.";
+        "How long a connection may be idle before the broker closes it.";
     modelled "controlled.shutdown.enable": BOOLEAN => "true",
-        "Whether a broker that stops hands its partitions over first.";
+        "Whether a broker moves its leaderships to other brokers before it shuts down.";
     other "controller.listener.names": LIST => "",
-        "Listeners of the controllers.";
+        "Names of the listeners that controllers use.";
     other "controller.performance.always.log.threshold.ms": long(0) => "2000",
-        "From when on the controller logs a slow event.";
+        "Processing time above which the controller always logs an event.";
     other "controller.performance.sample.period.ms": long(100) => "60000",
         "How often the controller logs how long its events take.";
     other "controller.quorum.append.linger.ms": int(0) => "25",
-        "How long the active controller gathers records for one write.";
+        "How long the active controller accumulates records before it writes them.";
     other "controller.quorum.auto.join.enable": BOOLEAN => "false",
-        "Whether a new controller becomes a voter by itself.";
+        "Whether a new controller joins the voters automatically.";
     other "controller.quorum.bootstrap.servers": TEXT => "",
-        "Controllers to ask first.";
+        "Controller addresses used to discover the metadata quorum.";
     modelled "controller.quorum.election.backoff.max.ms": int(0) => "1000",
-        "The longest pause after an election that nobody won.";
+        "Maximum backoff before a new election, after one that had no winner.";
     modelled "controller.quorum.election.timeout.ms": int(0) => "1000",
-        "When a voter stands for election.";
+        "How long a voter waits without a leader before it starts an election.";
     modelled "controller.quorum.fetch.max.bytes": int(1) => "8388608",
-        "Bytes of the metadata log in one answer (KIP-1219; the default is what was fixed before).";
+        "Maximum bytes of the metadata log in one Fetch response (KIP-1219; the default used to be hard-coded).";
     modelled "controller.quorum.fetch.snapshot.max.bytes": int(1) => "8388608",
-        "The same for its snapshots.";
+        "Maximum bytes of a metadata snapshot in one FetchSnapshot response.";
     modelled "controller.quorum.fetch.timeout.ms": int(0) => "2000",
-        "When a silent leader is given up.";
+        "How long a voter goes without a successful fetch from the leader before it starts an election.";
     modelled "controller.quorum.request.timeout.ms": int(0) => "2000",
-        "How long a voter waits for another one's answer.";
+        "How long a voter waits for another voter's response.";
     modelled "controller.quorum.retry.backoff.ms": int(0) => "20",
-        "Pause after a voter that could not be reached.";
+        "Backoff after a failed request to another voter.";
     other "controller.quorum.voters": TEXT => "",
-        "The controllers and their addresses.";
+        "The ids and addresses of the voters of a static metadata quorum.";
     other "controller.socket.timeout.ms": ANY_INT => "30000",
-        "How long a broker waits for the controller's answer.";
+        "How long a broker waits for the controller's response.";
     other "cordoned.log.dirs": LIST => "",
         "Log directories that get no new partitions.";
     other "create.topic.policy.class.name": CLASS => "",
-        "Code that may refuse new topics.";
+        "Plug-in class that can reject the creation of topics.";
     modelled "default.replication.factor": short(1) => "1",
-        "Replicas of topics created without saying how many.";
+        "Replication factor of topics that are created without one.";
     other "delete.records.purgatory.purge.interval.requests": ANY_INT => "1",
-        "When parked deletions that are done are swept out. They are removed at once here.";
+        "How often, in requests, completed DeleteRecords requests are purged from the purgatory. Retrial removes them immediately.";
     modelled "delete.topic.enable": BOOLEAN => "true",
         "Whether topics can be deleted.";
     other "early.start.listeners": LIST => "",
         "Listeners that open before the broker is ready.";
     other "errors.deadletterqueue.auto.create.topics.enable": BOOLEAN => "false",
-        "Whether topics for records that share groups give up are created.";
+        "Whether the dead-letter topics of share groups are created automatically.";
     other "errors.deadletterqueue.topic.name.prefix": TEXT => "dlq.",
-        "How the names of such topics begin.";
+        "Name prefix of dead-letter topics.";
     modelled "fetch.max.bytes": int(1024) => "57671680",
-        "Bytes one fetch answer may have, whatever the client asks.";
+        "Maximum bytes in one Fetch response, whatever the client requests.";
     other "fetch.purgatory.purge.interval.requests": int(0) => "1000",
-        "When parked fetches that are done are swept out. They are removed at once here.";
+        "How often, in requests, completed fetches are purged from the purgatory. Retrial removes them immediately.";
     other "follower.fetch.last.tiered.offset.enable": BOOLEAN => "false",
-        "Whether an empty follower starts behind what is in tiered storage.";
+        "Whether an empty follower starts fetching after the last offset in tiered storage.";
     modelled "initial.broker.registration.timeout.ms": int(0) => "60000",
-        "How long a broker that starts waits for a controller to register it, before it stops.";
+        "How long a starting broker tries to register with the controller before it exits.";
     other "inter.broker.listener.name": TEXT => "",
-        "The listener brokers use among themselves.";
+        "The listener for traffic between brokers.";
     other "internal.metadata.delete.delay.millis": ANY_LONG => "60000",
-        "How long removed files of the metadata log stay.";
+        "How long deleted files of the metadata log stay on disk.";
     other "internal.metadata.log.segment.bytes": ANY_INT => "",
-        "The same as `metadata.log.segment.bytes`, for Kafka's tests.";
+        "Overrides `metadata.log.segment.bytes`; for Kafka's own tests.";
     other "internal.metadata.max.batch.size.in.bytes": ANY_INT => "8388608",
-        "Bytes of one batch of metadata.";
+        "Maximum size of a batch in the metadata log.";
     other "kafka.metrics.polling.interval.secs": int(1) => "10",
-        "How often metrics are written, by reporters that write.";
+        "How often polling metrics reporters run.";
     other "kafka.metrics.reporters": LIST => "",
-        "Where the older kind of metrics goes.";
+        "Reporter classes for the older Yammer metrics.";
     modelled "leader.imbalance.check.interval.seconds": long(1) => "300",
-        "How often leadership is balanced.";
+        "How often the controller checks whether the preferred replicas are the leaders.";
     other "leader.imbalance.per.broker.percentage": int(0) => "10",
-        "Imbalance that is left alone.";
+        "Leader imbalance per broker that is tolerated.";
     other "listeners": LIST => "PLAINTEXT://:9092",
-        "The addresses the broker listens at.";
+        "The addresses on which the broker listens.";
     other "log.dir.failure.timeout.ms": long(1) => "30000",
-        "How long a broker stays that cannot tell the controller of a failed log directory.";
+        "How long a broker keeps running if it cannot report a failed log directory to the controller.";
     modelled "max.connection.creation.rate": int(0) => "2147483647",
-        "New connections a second; further ones wait.";
+        "Maximum new connections per second; further ones are delayed.";
     modelled "max.connections": int(0) => "2147483647",
-        "Connections the broker holds; whoever comes then waits until one ends.";
+        "Maximum number of connections; further ones wait until one closes.";
     modelled "max.connections.per.ip": int(0) => "2147483647",
-        "Connections of one address; further ones are closed at once.";
+        "Maximum number of connections per IP address; further ones are closed immediately.";
     modelled "max.connections.per.ip.overrides": TEXT => "",
-        "The same for single addresses: `address:count`, comma-separated. Names are not looked up.";
+        "Overrides of `max.connections.per.ip`, as comma-separated `address:count`. Host names are not resolved.";
     other "max.decompressed.message.bytes": int_to(1, 2147483639) => "2147483639",
-        "Default of topics' `max.decompressed.message.bytes`.";
+        "Default for the topic setting `max.decompressed.message.bytes`.";
     modelled "max.incremental.fetch.session.cache.slots": int(0) => "1000",
-        "Clients whose fetches may name only what has changed.";
+        "Maximum number of incremental fetch sessions (KIP-227).";
     modelled "max.request.partition.size.limit": int(1) => "2000",
-        "Partitions that one answer to DescribeTopicPartitions holds.";
+        "Maximum number of partitions in one DescribeTopicPartitions response.";
     modelled "message.max.bytes": int(0) => "1048588",
-        "Default of topics' `max.message.bytes`.";
+        "Default for the topic setting `max.message.bytes`.";
     other "metric.reporters": LIST => "org.apache.kafka.common.metrics.JmxReporter",
-        "Where metrics go.";
+        "Metrics reporter classes.";
     other "metrics.num.samples": int(1) => "2",
         "Samples kept per metric.";
     other "metrics.recording.level": TEXT => "INFO",
-        "Which metrics are kept.";
+        "The level of detail at which metrics are recorded.";
     other "metrics.sample.window.ms": long(1) => "30000",
         "Length of one metric sample.";
     modelled "min.insync.replicas": int(1) => "1",
-        "Default of topics' `min.insync.replicas`.";
+        "Default for the topic setting `min.insync.replicas`.";
     other "node.id": int(0) => "",
-        "The number of the node.";
+        "The node's id.";
     other "num.io.threads": int(1) => "8",
         "Threads that serve requests.";
     other "num.network.threads": int(1) => "3",
         "Threads that read and write sockets.";
     modelled "num.partitions": int(1) => "1",
-        "Partitions of topics created without saying how many.";
+        "Partition count of topics that are created without one.";
     other "num.recovery.threads.per.data.dir": int(0) => "2",
-        "Threads that recover logs at a start.";
+        "Threads per log directory that recover logs at startup.";
     other "num.replica.alter.log.dirs.threads": ANY_INT => "",
-        "Threads that copy between log directories.";
+        "Threads that move replicas between log directories.";
     other "num.replica.fetchers": int(0) => "1",
-        "Fetchers per leader.";
+        "Fetcher threads per source broker.";
     modelled "offset.metadata.max.bytes": int(0) => "4096",
-        "Bytes of text a commit may carry per partition.";
+        "Maximum size of the metadata string of a committed offset.";
     modelled "offsets.commit.timeout.ms": int(1) => "5000",
-        "How long a commit waits for replicas.";
+        "How long an offset commit waits for replication.";
     modelled "offsets.load.buffer.size": int(1) => "5242880",
-        "Bytes read at once when a coordinator loads its partition.";
+        "Read buffer size when a group coordinator loads its partition.";
     modelled "offsets.retention.check.interval.ms": long(1) => "600000",
-        "How often offsets of empty groups are looked at.";
+        "How often expired offsets are removed.";
     modelled "offsets.retention.minutes": int(1) => "10080",
         "How long an empty group's offsets are kept.";
     modelled "offsets.topic.compression.codec": int_to(0, 4) => "0",
-        "Codec of the offsets topic's batches.";
+        "Compression codec id for `__consumer_offsets`.";
     modelled "offsets.topic.num.partitions": int(1) => "50",
         "Partitions of `__consumer_offsets`.";
     modelled "offsets.topic.replication.factor": short(1) => "3",
-        "Replicas of `__consumer_offsets`. The topic cannot be created with fewer brokers.";
+        "Replication factor of `__consumer_offsets`. The topic cannot be created with fewer brokers.";
     modelled "offsets.topic.segment.bytes": int(1) => "104857600",
         "`segment.bytes` of `__consumer_offsets`.";
     other "process.roles": LIST => "",
-        "Broker, controller, or both.";
+        "The node's roles: broker, controller, or both.";
     modelled "producer.id.expiration.check.interval.ms": int(1) => "600000",
-        "How often old producer ids are dropped.";
+        "How often expired producer ids are removed.";
     modelled "producer.id.expiration.ms": int(1) => "86400000",
-        "When the broker forgets a producer that has stopped writing, and with it how to recognise its retries.";
+        "How long a leader keeps the state of an inactive producer. After that, it can no longer deduplicate its retries.";
     other "producer.purgatory.purge.interval.requests": ANY_INT => "1000",
-        "When parked writes that are done are swept out. They are removed at once here.";
+        "How often, in requests, completed Produce requests are purged from the purgatory. Retrial removes them immediately.";
     modelled "queued.max.request.bytes": long(i64::MIN) => "-1",
-        "Bytes of requests that are read or handled at one time; no limit below 1.";
+        "Maximum total bytes of requests being read or handled; 0 or less means no limit.";
     other "queued.max.requests": int(1) => "500",
-        "Requests that wait for a thread.";
+        "Maximum number of requests waiting for a handler thread.";
     modelled "replica.fetch.backoff.ms": int(0) => "1000",
-        "How long a follower waits after an error.";
+        "How long a follower backs off after a fetch error.";
     modelled "replica.fetch.max.bytes": int(0) => "1048576",
-        "Bytes a follower asks for per partition.";
+        "Maximum bytes per partition in a follower's fetch.";
     modelled "replica.fetch.min.bytes": int(0) => "1",
-        "Bytes a follower waits for.";
+        "Minimum bytes that a follower's fetch waits for.";
     modelled "replica.fetch.response.max.bytes": int(0) => "10485760",
-        "Bytes a follower fetches at once.";
+        "Maximum bytes in the whole response to a follower's fetch.";
     modelled "replica.fetch.wait.max.ms": int(0) => "500",
         "How long a follower's fetch waits at the leader.";
     modelled "replica.high.watermark.checkpoint.interval.ms": long(0) => "5000",
-        "How often high watermarks are written.";
+        "How often high watermarks are checkpointed to disk.";
     modelled "replica.lag.time.max.ms": long(0) => "30000",
-        "When a follower that does not catch up leaves the in-sync set.";
+        "How long a follower may fail to catch up before the leader removes it from the ISR.";
     modelled "replica.selector.class": TEXT => "",
-        "Which replica consumers read from.";
+        "Class that selects the replica from which a consumer fetches (KIP-392).";
     other "replica.socket.receive.buffer.bytes": ANY_INT => "65536",
-        "Bytes that a follower's socket may hold.";
+        "Socket receive buffer size for replication.";
     modelled "replica.socket.timeout.ms": int(0) => "30000",
-        "How long a follower waits for its leader.";
+        "How long a follower waits for its leader's response.";
     modelled "request.timeout.ms": int(0) => "30000",
-        "How long a broker waits for another's answer.";
+        "How long a broker waits for another node's response.";
     other "security.inter.broker.protocol": TEXT => "PLAINTEXT",
-        "How brokers talk among themselves.";
+        "Security protocol for traffic between brokers.";
     other "server.max.startup.time.ms": long(0) => "9223372036854775807",
         "How long a node may take to start.";
     other "share.fetch.purgatory.purge.interval.requests": ANY_INT => "1000",
-        "When parked fetches of share groups that are done are swept out.";
+        "How often, in requests, completed share fetches are purged from the purgatory.";
     other "socket.connection.setup.timeout.max.ms": ANY_LONG => "30000",
-        "Longest time to wait for a connection to another node after several failures.";
+        "Upper bound of the connection timeout to another node, which grows with each failure.";
     other "socket.connection.setup.timeout.ms": ANY_LONG => "10000",
         "How long to wait for a connection to another node.";
     other "socket.listen.backlog.size": int(1) => "50",
-        "Connections that may wait to be accepted.";
+        "Maximum number of connections waiting to be accepted.";
     other "socket.receive.buffer.bytes": int(-1) => "102400",
-        "Bytes a socket may hold.";
+        "Socket receive buffer size (SO_RCVBUF).";
     modelled "socket.request.max.bytes": int(1) => "104857600",
-        "Bytes of the largest request; a longer one closes its connection.";
+        "Maximum size of a request; a larger one closes its connection.";
     other "socket.send.buffer.bytes": int(-1) => "102400",
-        "Bytes a socket may hold.";
+        "Socket send buffer size (SO_SNDBUF).";
     other "telemetry.max.bytes": int(1) => "1048576",
-        "Bytes of metrics that a client may send at once.";
+        "Maximum size of the metrics that a client may push in one request.";
     modelled "transaction.abort.timed.out.transaction.cleanup.interval.ms": int(1) => "10000",
         "How often the coordinator aborts transactions that have timed out.";
     modelled "transaction.max.timeout.ms": int(1) => "900000",
-        "Longest transaction timeout a producer may ask for.";
+        "Maximum transaction timeout that a producer may request.";
     modelled "transaction.partition.verification.enable": BOOLEAN => "true",
-        "Whether a partition leader asks the coordinator before it lets a producer begin a transaction there.";
+        "Whether a leader verifies with the coordinator that a partition is part of a transaction before writing to it (KIP-890).";
     modelled "transaction.remove.expired.transaction.cleanup.interval.ms": int(1) => "3600000",
         "How often the coordinator removes expired transactional ids.";
     modelled "transaction.state.log.load.buffer.size": int(1) => "5242880",
-        "Bytes read at once when a coordinator loads its transactions.";
+        "Read buffer size when a transaction coordinator loads its partition.";
     modelled "transaction.state.log.min.isr": int(1) => "2",
         "`min.insync.replicas` of `__transaction_state`.";
     modelled "transaction.state.log.num.partitions": int(1) => "50",
         "Partitions of `__transaction_state`.";
     modelled "transaction.state.log.replication.factor": short(1) => "3",
-        "Replicas of `__transaction_state`. The topic cannot be created with fewer brokers.";
+        "Replication factor of `__transaction_state`. The topic cannot be created with fewer brokers.";
     modelled "transaction.state.log.segment.bytes": int(1) => "104857600",
         "`segment.bytes` of `__transaction_state`.";
     modelled "transaction.two.phase.commit.enable": BOOLEAN => "false",
-        "Whether a producer may leave the decision on its transactions to another system, without a timeout (KIP-939).";
+        "Whether producers may take part in an external two-phase commit, with transactions that never time out (KIP-939).";
     modelled "transactional.id.expiration.ms": int(1) => "604800000",
-        "When the coordinator forgets a transactional id that is not in use.";
+        "How long the coordinator keeps an unused transactional id.";
     modelled "unclean.leader.election.enable": BOOLEAN => "false",
-        "Default of topics' `unclean.leader.election.enable`.";
+        "Default for the topic setting `unclean.leader.election.enable`.";
     other "unclean.leader.election.interval.ms": long(1) => "300000",
-        "How often the controller looks for partitions that need an unclean election.";
+        "How often the controller checks for partitions that need an unclean election.";
     other "unstable.api.versions.enable": BOOLEAN => "false",
-        "Whether versions of requests are served that may still change.";
+        "Whether unstable API versions are served.";
     other "unstable.feature.versions.enable": BOOLEAN => "false",
-        "Whether features can be enabled that may still change.";
+        "Whether unstable feature versions can be enabled.";
 }

@@ -6,57 +6,57 @@ use super::{BOOLEAN, LIST, TEXT, int, long, one_of};
 
 settings! {
     served "consumer.assignment.interval.ms": int(0) => "1000",
-        "Shortest time between two assignments of the group.";
+        "Minimum time between two assignments of the consumer group.";
     other "consumer.assignor.offload.enable": BOOLEAN => "true",
-        "Whether the group is assigned on a thread of its own.";
+        "Whether the consumer group's assignment is computed on a background thread.";
     served "consumer.heartbeat.interval.ms": int(1) => "5000",
         "How often the group's members send heartbeats.";
     served "consumer.session.timeout.ms": int(1) => "45000",
-        "When the group gives up a silent member.";
+        "How long the coordinator waits for a heartbeat before it removes a member of the consumer group.";
     other "errors.deadletterqueue.copy.record.enable": BOOLEAN => "false",
-        "Whether a record that a share group gives up is copied whole.";
+        "Whether a dead-letter record includes a copy of the original record.";
     other "errors.deadletterqueue.topic.name": TEXT => "",
-        "The topic for records that a share group gives up.";
+        "The dead-letter topic for records that the share group cannot deliver.";
     modelled "share.assignment.interval.ms": int(0) => "1000",
-        "Shortest time between two assignments of a share group.";
+        "Minimum time between two assignments of the share group.";
     other "share.assignor.offload.enable": BOOLEAN => "true",
-        "Whether a share group is assigned on a thread of its own.";
+        "Whether the share group's assignment is computed on a background thread.";
     modelled "share.auto.offset.reset": TEXT => "latest",
-        "Where a new share group begins: `earliest`, `latest`, or a time ago like `by_duration:PT1H`.";
+        "Where a new share group starts: `earliest`, `latest`, or a duration before now, such as `by_duration:PT1H`.";
     modelled "share.delivery.count.limit": int(2) => "5",
-        "How often the share group may get a record.";
+        "Maximum number of delivery attempts per record.";
     modelled "share.heartbeat.interval.ms": int(1) => "5000",
         "How often members of a share group send heartbeats.";
     modelled "share.isolation.level": one_of(&["read_committed", "read_uncommitted"]) => "read_uncommitted",
         "Whether a share group sees records of transactions that are not committed.";
     modelled "share.partition.max.record.locks": int(100) => "2000",
-        "Records of a partition that the share group may have in hand.";
+        "Maximum number of in-flight records per partition.";
     modelled "share.record.lock.duration.ms": int(1000) => "30000",
-        "How long a member of a share group may keep a record.";
+        "How long a member holds the acquisition lock on a record.";
     modelled "share.renew.acknowledge.enable": BOOLEAN => "true",
-        "Whether a member of a share group may keep a record for longer.";
+        "Whether a member may renew the acquisition lock on a record.";
     modelled "share.session.timeout.ms": int(1) => "45000",
-        "When a share group gives up a silent member.";
+        "How long the coordinator waits for a heartbeat before it removes a member of the share group.";
     other "streams.acceptable.recovery.lag": long(0) => "10000",
-        "Records that a state store may lack and still take over its task.";
+        "Maximum lag, in records, at which a state store may take over an active task.";
     other "streams.assignment.interval.ms": int(0) => "1000",
-        "Shortest time between two assignments of a group of Kafka Streams.";
+        "Minimum time between two assignments of the Streams group.";
     other "streams.assignor.name": TEXT => "",
-        "The assignor of a group of Kafka Streams.";
+        "The assignor of the Streams group.";
     other "streams.assignor.offload.enable": BOOLEAN => "true",
-        "Whether a group of Kafka Streams is assigned on a thread of its own.";
+        "Whether the Streams group's assignment is computed on a background thread.";
     other "streams.heartbeat.interval.ms": int(1) => "5000",
-        "How often members of a group of Kafka Streams send heartbeats.";
+        "How often members of the Streams group send heartbeats.";
     other "streams.initial.rebalance.delay.ms": int(0) => "3000",
-        "How long an empty group of Kafka Streams waits for more members.";
+        "How long an empty Streams group waits for more members before its first rebalance.";
     other "streams.num.standby.replicas": int(0) => "0",
-        "Copies of each state store.";
+        "Number of standby replicas per task.";
     other "streams.num.warmup.replicas": int(0) => "2",
-        "State stores that are copied at a time before their task moves.";
+        "Maximum number of warm-up replicas, which restore state before a task moves.";
     other "streams.rack.aware.assignment.tags": LIST => "",
-        "Tags of clients over which copies are spread.";
+        "Client tags across which standby replicas are spread.";
     other "streams.session.timeout.ms": int(1) => "45000",
-        "When a group of Kafka Streams gives up a silent member.";
+        "How long the coordinator waits for a heartbeat before it removes a member of the Streams group.";
     other "streams.task.offset.interval.ms": int(1) => "60000",
-        "How often members say how far their state stores are.";
+        "How often members report the offsets of their state stores.";
 }

@@ -4,61 +4,61 @@ use super::{BOOLEAN, TEXT, int, int_to, long, one_of};
 
 settings! {
     modelled "acks": one_of(&["all", "-1", "0", "1"]) => "all",
-        "How many replicas must have a record before the producer hears that it is written: none (0), the leader (1), or every in-sync replica (all).";
+        "Which replicas must have a record before it is acknowledged: none (0), the leader (1), or every in-sync replica (all).";
     modelled "batch.size": int(0) => "16384",
-        "Bytes a batch for one partition may hold; a full batch leaves at once.";
+        "Maximum size of a batch for one partition, in bytes. A full batch is sent without lingering.";
     modelled "buffer.memory": long(0) => "33554432",
-        "Bytes of unsent records the producer holds; beyond it `send()` waits up to `max.block.ms`.";
+        "Memory for records that are not acknowledged yet. When it is full, `send()` blocks for up to `max.block.ms`.";
     other "buffer.memory.allocation.strategy": TEXT => "full",
         "How the producer's memory is divided among batches.";
     other "client.rack": TEXT => "",
-        "Where the producer stands, for `partitioner.rack.aware`.";
+        "The producer's rack, for `partitioner.rack.aware`.";
     other "compression.gzip.level": int_to(-1, 9) => "-1",
-        "Effort of gzip.";
+        "Compression level for gzip.";
     other "compression.lz4.level": int_to(1, 17) => "9",
-        "Effort of lz4.";
+        "Compression level for lz4.";
     modelled "compression.type": one_of(&["none", "gzip", "snappy", "lz4", "zstd"]) => "none",
-        "How a batch's records are compressed. The broker stores them as they come.";
+        "The compression codec for batches. By default, the broker stores them as they arrive.";
     other "compression.zstd.level": int_to(-131072, 22) => "3",
-        "Effort of zstd.";
+        "Compression level for zstd.";
     modelled "delivery.timeout.ms": int(0) => "120000",
-        "Upper bound from `send()` returning to its outcome, all retries included. When it passes, the outcome is a TimeoutException, and whether the record was written may be unknown.";
+        "Upper bound on the time from `send()` returning to its outcome, including all retries. When it expires, the send fails with a TimeoutException, and the record may or may not have been written.";
     modelled "enable.idempotence": BOOLEAN => "true",
-        "Number the batches so that the leader drops repetitions and refuses gaps: retries neither double nor reorder within one producer session. Needs acks=all, retries and at most 5 requests in flight.";
+        "Whether batches carry sequence numbers, so that the leader drops duplicates and rejects gaps. Retries then neither duplicate nor reorder records within one producer session. Requires acks=all, retries, and at most 5 requests in flight.";
     other "key.serializer": TEXT => "",
-        "Turns keys into bytes. The testbed sends text.";
+        "Serializer class for keys. The testbed sends text.";
     modelled "linger.ms": long(0) => "5",
         "How long a batch that is not full waits for more records (0 before Kafka 4.0).";
     modelled "max.block.ms": long(0) => "60000",
-        "How long `send()` may wait for metadata or for room in `buffer.memory`.";
+        "How long `send()` may block, waiting for metadata or for space in `buffer.memory`.";
     modelled "max.in.flight.requests.per.connection": int(1) => "5",
-        "Unanswered requests per broker. Above 1 and without idempotence, a retry can land behind later records.";
+        "Maximum number of unacknowledged requests per broker. Above 1 and without idempotence, a retried batch can be appended after later ones.";
     modelled "max.request.size": int(0) => "1048576",
-        "Bytes of the largest request, and so of the largest record.";
+        "Maximum size of a request, and therefore of a record, in bytes.";
     other "metadata.max.idle.ms": long(5000) => "300000",
-        "When the producer forgets a topic it no longer sends to.";
+        "How long the producer caches the metadata of a topic that it no longer sends to.";
     other "partitioner.adaptive.partitioning.enable": BOOLEAN => "true",
         "Whether records without a key avoid slow brokers.";
     other "partitioner.availability.timeout.ms": long(0) => "0",
-        "When a broker that takes no batches counts as unavailable to the partitioner.";
+        "How long a broker may accept no batches before the partitioner treats it as unavailable.";
     other "partitioner.class": TEXT => "",
-        "Code that chooses partitions instead of the built-in rules.";
+        "A custom partitioner class, which replaces the built-in one.";
     modelled "partitioner.ignore.keys": BOOLEAN => "false",
-        "Spread records that have a key as if they had none.";
+        "Whether records with a key are partitioned as if they had none.";
     other "partitioner.rack.aware": BOOLEAN => "false",
         "Whether records without a key go to partitions whose leader is in the producer's rack.";
     modelled "queue.buffering.max.messages": int(0) => "100000",
-        "Only in librdkafka: the number of records that the producer holds. Beyond it, `produce()` fails at once with `_QUEUE_FULL` and does not wait. 0 is no limit.";
+        "Only in librdkafka: the maximum number of buffered records. Beyond it, `produce()` fails immediately with `_QUEUE_FULL`. 0 means no limit.";
     other "receive.buffer.bytes": int(-1) => "32768",
         "The socket's receive buffer.";
     modelled "retries": int(0) => "2147483647",
-        "How often a batch is sent again after a passing error. `delivery.timeout.ms` is the better bound.";
+        "How many times a batch is resent after a retriable error. Prefer `delivery.timeout.ms` for limiting retries.";
     modelled "transaction.timeout.ms": int(0) => "60000",
-        "When the coordinator aborts an open transaction and fences its producer.";
+        "How long a transaction may stay open before the coordinator aborts it and fences its producer.";
     other "transaction.two.phase.commit.enable": BOOLEAN => "false",
-        "Whether another system decides when transactions end (KIP-939).";
+        "Whether the producer takes part in an external two-phase commit (KIP-939).";
     modelled "transactional.id": TEXT => "",
-        "Name of a producer with transactions. A new process with the same name ends the transaction of the old one and fences it.";
+        "Enables transactions, and identifies the producer across restarts. A new instance with the same id fences the old one and ends its open transaction.";
     other "value.serializer": TEXT => "",
-        "Turns values into bytes. The testbed sends text.";
+        "Serializer class for values. The testbed sends text.";
 }

@@ -4,57 +4,57 @@ use super::{BOOLEAN, LIST, double, int, int_to, list_of, long, one_of};
 
 settings! {
     modelled "cleanup.policy": list_of(&["compact", "delete"]) => "delete",
-        "What happens to old segments: deleted, or compacted to the last record of each key. With an empty value all stay.";
+        "What happens to old segments: they are deleted, or compacted to the last record of each key. An empty value keeps everything.";
     other "compression.gzip.level": int_to(-1, 9) => "-1",
-        "Effort of gzip, where the broker compresses.";
+        "Compression level for gzip, if the broker compresses.";
     other "compression.lz4.level": int_to(1, 17) => "9",
-        "Effort of lz4, where the broker compresses.";
+        "Compression level for lz4, if the broker compresses.";
     modelled "compression.type": one_of(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]) => "producer",
-        "The codec of stored batches. `producer` stores them as they come; otherwise the broker compresses those that have another codec.";
+        "The codec of stored batches. `producer` keeps the producer's; otherwise the broker recompresses batches that use another codec.";
     other "compression.zstd.level": int_to(-131072, 22) => "3",
-        "Effort of zstd, where the broker compresses.";
+        "Compression level for zstd, if the broker compresses.";
     modelled "delete.retention.ms": long(0) => "86400000",
         "How long tombstones survive compaction.";
     other "errors.deadletterqueue.group.enable": BOOLEAN => "false",
-        "Let share groups write records that they gave up into this topic.";
+        "Whether share groups may use this topic as their dead-letter topic.";
     modelled "file.delete.delay.ms": long(0) => "60000",
-        "How long a removed segment's files stay under another name.";
+        "How long the renamed files of a deleted segment stay on disk.";
     modelled "flush.messages": long(1) => "9223372036854775807",
-        "Records after which each replica syncs its log before it acknowledges them. Never by default: durability comes from replicas.";
+        "Number of records after which each replica syncs its log before acknowledging them. Never by default: durability comes from replication.";
     modelled "flush.ms": long(0) => "9223372036854775807",
-        "Time since its last sync after which a log is synced. The broker looks only every `log.flush.scheduler.interval.ms`, which is never by default.";
+        "Time since the last sync after which a log is synced. The broker only checks every `log.flush.scheduler.interval.ms`, which is never by default.";
     other "follower.replication.throttled.replicas": LIST => "",
-        "Replicas whose fetching is throttled.";
+        "Replicas whose replication is throttled on the follower's side.";
     modelled "index.interval.bytes": int(0) => "4096",
         "Bytes of log between entries of the offset index.";
     modelled "internal.segment.bytes": int(14) => "",
-        "The same as `segment.bytes`, and stronger. Kafka has it for tests that need smaller segments than 1 MiB.";
+        "Overrides `segment.bytes`. Kafka has it for tests that need segments smaller than 1 MiB.";
     other "leader.replication.throttled.replicas": LIST => "",
-        "Replicas whose reading is throttled.";
+        "Replicas whose replication is throttled on the leader's side.";
     other "local.retention.bytes": long(-2) => "-2",
-        "Local size before tiered segments go.";
+        "Local log size above which segments that are in tiered storage are deleted locally.";
     other "local.retention.ms": long(-2) => "-2",
-        "Local age before tiered segments go.";
+        "Age at which segments that are in tiered storage are deleted locally.";
     modelled "max.compaction.lag.ms": long(1) => "9223372036854775807",
-        "When a record must have been compacted.";
+        "Maximum time before a record becomes eligible for compaction.";
     other "max.decompressed.message.bytes": int(0) => "2147483639",
-        "The most bytes of an unpacked batch. Here it is 128 MiB, or 128 times the size.";
+        "Maximum size of a batch after decompression. Retrial's limit is 128 MiB, or 128 times the compressed size.";
     modelled "max.message.bytes": int(0) => "1048588",
-        "Bytes of the largest batch the topic takes.";
+        "Maximum size of a record batch that the topic accepts.";
     modelled "message.timestamp.after.max.ms": long(0) => "9223372036854775807",
         "How far ahead of the broker's clock a record's timestamp may be.";
     modelled "message.timestamp.before.max.ms": long(0) => "9223372036854775807",
         "How far behind the broker's clock a record's timestamp may be.";
     modelled "message.timestamp.type": one_of(&["CreateTime", "LogAppendTime"]) => "CreateTime",
-        "Whether timestamps are the producer's or the leader's.";
+        "Whether a record's timestamp is set by the producer or by the leader.";
     modelled "min.cleanable.dirty.ratio": double(0.0, 1.0) => "0.5",
-        "Share of uncompacted bytes that makes a log worth cleaning.";
+        "Fraction of uncompacted bytes at which a log becomes eligible for compaction.";
     modelled "min.compaction.lag.ms": long(0) => "0",
-        "How long a record is safe from compaction.";
+        "Minimum time before a record may be compacted.";
     modelled "min.insync.replicas": int(1) => "1",
-        "The fewest in-sync replicas, leader included. With fewer, the leader refuses writes with acks=all.";
+        "Minimum size of the ISR, including the leader. Below it, the leader rejects writes with acks=all.";
     other "preallocate": BOOLEAN => "false",
-        "Reserve a segment's file at its creation.";
+        "Whether a new segment's file is preallocated.";
     other "remote.copy.lag.bytes": long(-1) => "-1",
         "Bytes that may wait for tiered storage.";
     other "remote.copy.lag.ms": long(-1) => "0",
@@ -64,19 +64,19 @@ settings! {
     other "remote.log.delete.on.disable": BOOLEAN => "false",
         "Delete tiered data when tiering ends.";
     other "remote.storage.enable": BOOLEAN => "false",
-        "Tiered storage.";
+        "Whether the topic uses tiered storage.";
     modelled "retention.bytes": long(-1) => "-1",
-        "Bytes of a partition beyond which whole old segments go; -1 for no bound.";
+        "Partition size above which the oldest segments are deleted; -1 means no limit.";
     modelled "retention.ms": long(-1) => "604800000",
-        "Age of a segment's newest record beyond which the segment goes; -1 for ever.";
+        "Age of a segment's newest record at which the segment is deleted; -1 means no limit.";
     modelled "segment.bytes": int(14) => "1073741824",
-        "Bytes after which a new segment begins. Kafka 4 wants at least 1 MiB (KIP-1030), and so does `retrial serve`. A trial may have less, so that a lesson can show several segments.";
+        "Size at which a new segment is rolled. Kafka 4 requires at least 1 MiB (KIP-1030), and so does `retrial serve`. A trial may use less, so that a lesson can show several segments.";
     modelled "segment.index.bytes": int(4) => "10485760",
-        "Bytes of a segment's offset index; a full index begins a new segment.";
+        "Maximum size of a segment's offset index; a full index rolls a new segment.";
     other "segment.jitter.ms": long(0) => "0",
-        "Random part taken off `segment.ms`.";
+        "Maximum random jitter subtracted from `segment.ms`.";
     modelled "segment.ms": long(1) => "604800000",
-        "Age after which a new segment begins.";
+        "Age at which a new segment is rolled.";
     modelled "unclean.leader.election.enable": BOOLEAN => "false",
-        "Whether a replica that lags may lead when no other is left.";
+        "Whether an out-of-sync replica may become leader when no other is left, at the risk of losing records.";
 }

@@ -244,10 +244,10 @@ fn of_library(settings: &Settings, protocol: GroupProtocol) -> Result<(), Vec<Co
     let has_group = !settings.text("group.id").is_empty();
     match library {
         ClientLibrary::Librdkafka if !has_group => {
-            conflict(&["group.id"], "librdkafka creates no consumer without group.id")
+            conflict(&["group.id"], "a librdkafka consumer requires group.id")
         }
         ClientLibrary::Kafkajs if !has_group => {
-            conflict(&["group.id"], "kafkajs creates no consumer without groupId")
+            conflict(&["group.id"], "a kafkajs consumer requires groupId")
         }
         // `rd_kafka_conf_finalize`
         ClientLibrary::Librdkafka
@@ -256,7 +256,7 @@ fn of_library(settings: &Settings, protocol: GroupProtocol) -> Result<(), Vec<Co
         {
             conflict(
                 &["max.poll.interval.ms", "session.timeout.ms"],
-                "librdkafka wants max.poll.interval.ms to be at least session.timeout.ms",
+                "librdkafka requires max.poll.interval.ms to be at least session.timeout.ms",
             )
         }
         _ => Ok(()),

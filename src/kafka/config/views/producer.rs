@@ -292,13 +292,13 @@ fn librdkafkas_delivery_timeout(
         }
         return conflict(
             &[NAME, "transaction.timeout.ms"],
-            "librdkafka wants message.timeout.ms to be at most transaction.timeout.ms",
+            "librdkafka requires message.timeout.ms to be at most transaction.timeout.ms",
         );
     }
     if settings.is_set("linger.ms") && given <= settings.millis("linger.ms") {
         return conflict(
             &[NAME, "linger.ms"],
-            "librdkafka wants message.timeout.ms to be above linger.ms",
+            "librdkafka requires message.timeout.ms to be above linger.ms",
         );
     }
     Ok(given)

@@ -45,7 +45,7 @@ fn rack_aware_reads(settings: &Settings) -> Result<bool, Vec<ConfigError>> {
         "org.apache.kafka.common.replica.RackAwareReplicaSelector" => Ok(true),
         other => Err(vec![ConfigError::NotModelled {
             names: vec![NAME],
-            reason: format!("there is no class `{other}` here"),
+            reason: format!("the class `{other}` is not supported"),
         }]),
     }
 }

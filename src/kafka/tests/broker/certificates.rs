@@ -66,7 +66,7 @@ fn a_key_store_is_read_again_when_its_path_is_set_even_to_the_same() {
     with_a_changed(secured, |_, env, mut wire| async move {
         assert_eq!(shown(&env).await, 1);
         STORED.store(2, Ordering::Relaxed);
-        assert_eq!(shown(&env).await, 1, "nobody has asked for it");
+        assert_eq!(shown(&env).await, 1, "no reload was requested");
         assert_eq!(set(&mut wire, LOCATION, "broker.pem").await, None);
         assert_eq!(shown(&env).await, 2);
         STORED.store(3, Ordering::Relaxed);

@@ -217,7 +217,7 @@ fn any_broker_changes_and_describes_a_topic() {
         let mut first = Wire::open(&env).await;
         assert_eq!(value(&one(&mut first, "flush.ms").await), ("7", 1));
         // The other broker applies the change a moment later.
-        until!(env, "it hears of it", value(&one(&mut second, "flush.ms").await).0 == "7");
+        until!(env, "the change is applied", value(&one(&mut second, "flush.ms").await).0 == "7");
     });
 }
 

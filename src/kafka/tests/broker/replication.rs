@@ -63,7 +63,7 @@ fn a_change_of_the_isr_is_asked_for_until_the_controller_answers() {
         world.links("b1", "b2").iter().for_each(LinkControl::sever);
         assert_eq!(send(&mut leader, 1, "b").await, 0);
         let asked = |change: &ReplicaChange| matches!(change, ReplicaChange::IsrChangeAsked { leaving, .. } if !leaving.is_empty());
-        until!(env, "the leader asks", brokers.changes(2).iter().any(asked));
+        until!(env, "the leader requests the change", brokers.changes(2).iter().any(asked));
         pause(&env, LAG).await;
         assert_eq!(isr(&mut leader).await, [1, 2, 3]);
         world.links("b1", "b2").iter().for_each(LinkControl::heal);
@@ -431,11 +431,11 @@ fn a_coordinator_follows_its_partition_and_a_commit_waits_for_replicas() {
         // The new coordinator can still reach the controller.
         let next = ["b2", "b3"].into_iter().find(|name| *name != first).unwrap();
         cut_from_brokers(&world, &first);
-        assert_ne!(commit(&mut wire, 8).await, 0, "nobody else has it");
+        assert_ne!(commit(&mut wire, 8).await, 0, "it is not replicated");
         world.heal_all();
         elect(&env, "__consumer_offsets", next[1..].parse().unwrap()).await;
         let not_here = ResponseError::NotCoordinator.code();
-        until!(env, "the old one gives up", committed(&mut wire).await.0 == not_here);
+        until!(env, "the old coordinator resigns", committed(&mut wire).await.0 == not_here);
         let mut wire = open(&env, next).await;
         until!(env, "the new one knows", matches!(committed(&mut wire).await, (0, 7 | 8)));
         until!(env, "it takes commits", commit(&mut wire, 9).await == 0);

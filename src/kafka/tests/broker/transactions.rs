@@ -256,7 +256,7 @@ fn a_new_producer_fences_the_old_one_and_aborts_its_transaction() {
         let mut old = producer_in_transaction(&mut wire, &env).await;
         let new = init(&mut wire, &env).await;
         assert!((new.id, new.epoch) > (old.id, old.epoch));
-        assert_eq!(seen(&mut wire, 1).await.2, Some(vec![0]), "it was aborted before the answer");
+        assert_eq!(seen(&mut wire, 1).await.2, Some(vec![0]), "aborted before the response");
         let epoch = ResponseError::InvalidProducerEpoch.code();
         assert_eq!(old.send(&mut wire, ADDED_BY_CLIENT, "b").await, epoch);
         assert_eq!(old.end(&mut wire, 1, true).await.error_code, epoch);

@@ -106,7 +106,7 @@ fn a_client_that_means_another_node_is_told_so() {
             // Length, key, version, correlation id, client id, no tags, name and version of the client's software.
             let head = [0, 0, 0, 22, 0, 18, 0, 5, 0, 0, 0, 1, 255, 255, 0, 2, b'a', 2, b'1'];
             wire.send_bytes(&[&head[..], &[2, cluster, 0, 0, 0, node, 0]].concat()).await;
-            let answer = wire.frame().await.expect("an answer");
+            let answer = wire.frame().await.expect("a response");
             assert_eq!(answer[4..6], [0, error], "{cluster} {node}");
         }
     });

@@ -7,21 +7,21 @@ const LOG_OVERHEAD: i64 = 12;
 
 settings! {
     other "metadata.log.dir": TEXT => "",
-        "Where the metadata log lies.";
+        "The directory of the metadata log.";
     modelled "metadata.log.max.record.bytes.between.snapshots": long(1) => "20971520",
-        "After how many bytes of records the metadata is snapshotted.";
+        "Bytes of metadata records after which a new snapshot is taken.";
     modelled "metadata.log.max.snapshot.interval.ms": long(0) => "3600000",
-        "After how long changed metadata is snapshotted; 0 for never by time.";
+        "Maximum time between metadata snapshots, if anything has changed; 0 disables the limit.";
     modelled "metadata.log.segment.bytes": int(LOG_OVERHEAD) => "1073741824",
-        "Size at which a new segment of the metadata log begins.";
+        "Size at which the metadata log rolls a new segment.";
     modelled "metadata.log.segment.min.bytes": int(LOG_OVERHEAD) => "8388608",
-        "The least that `metadata.log.segment.bytes` may be; Kafka has it for tests.";
+        "Minimum allowed `metadata.log.segment.bytes`; for Kafka's own tests.";
     modelled "metadata.log.segment.ms": long(i64::MIN) => "604800000",
-        "Age at which a new segment of the metadata log begins.";
+        "Age at which the metadata log rolls a new segment.";
     modelled "metadata.max.idle.interval.ms": int(0) => "500",
-        "How often an idle controller writes a record that says nothing; 0 for never.";
+        "How often an idle controller writes a no-op record; 0 means never.";
     modelled "metadata.max.retention.bytes": long(i64::MIN) => "104857600",
-        "Size of log and snapshots above which old snapshots go, and what precedes them; -1 for no bound.";
+        "Combined size of metadata log and snapshots above which old snapshots and the log before them are deleted; -1 means no limit.";
     modelled "metadata.max.retention.ms": long(i64::MIN) => "604800000",
-        "Age at which a snapshot goes, and what precedes the next one; -1 for never.";
+        "Age at which a metadata snapshot is deleted, along with the log before the next one; -1 means never.";
 }

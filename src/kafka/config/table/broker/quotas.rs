@@ -4,21 +4,21 @@ use super::super::{int, long};
 
 settings! {
     served "controller.quota.window.num": int(1) => "11",
-        "Windows over which the controller counts the partitions that a client creates and deletes.";
+        "Number of samples for controller mutation quotas, which limit the creation and deletion of partitions.";
     served "controller.quota.window.size.seconds": int(1) => "1",
-        "Length of such a window.";
+        "Length of each sample for controller mutation quotas.";
     served "follower.replication.throttled.rate": long(0) => "",
-        "Bytes a second that this broker copies of throttled replicas; can only be set while it runs.";
+        "Bytes per second that this broker may fetch for throttled replicas. Can only be set dynamically.";
     served "leader.replication.throttled.rate": long(0) => "",
-        "Bytes a second that others copy of throttled replicas here; can only be set while it runs.";
+        "Bytes per second that this broker may serve to throttled replicas. Can only be set dynamically.";
     served "quota.window.num": int(1) => "11",
-        "Windows over which the use of a client's quotas is averaged.";
+        "Number of samples for client quotas.";
     served "quota.window.size.seconds": int(1) => "1",
-        "Length of such a window.";
+        "Length of each sample for client quotas.";
     served "replica.alter.log.dirs.io.max.bytes.per.second": long(0) => "",
-        "Bytes a second that move between log directories; can only be set while a broker runs. Brokers have one directory here.";
+        "Bytes per second for moving replicas between log directories. Can only be set dynamically. Retrial's brokers have one directory.";
     served "replication.quota.window.num": int(1) => "11",
-        "Windows over which the copying of throttled replicas is averaged.";
+        "Number of samples for replication quotas.";
     served "replication.quota.window.size.seconds": int(1) => "1",
-        "Length of such a window.";
+        "Length of each sample for replication quotas.";
 }

@@ -4,13 +4,13 @@ use super::super::{ANY_LONG, BOOLEAN, CLASS, LIST, PASSWORD, TEXT, int, list_of,
 
 settings! {
     served "allow.everyone.if.no.acl.found": BOOLEAN => "false",
-        "Whether everyone may use a resource that no ACL is about.";
+        "Whether everyone may access a resource that has no ACL.";
     served "authorizer.class.name": one_of(&["org.apache.kafka.metadata.authorizer.StandardAuthorizer"]) => "",
-        "The authorizer that applies ACLs. Without one every client may do everything.";
+        "The authorizer that enforces ACLs. Without one, every client may do everything.";
     other "connection.failed.authentication.delay.ms": int(0) => "100",
-        "How long the answer to a wrong password takes.";
+        "How long the broker delays closing a connection after failed authentication.";
     served "connections.max.reauth.ms": ANY_LONG => "0",
-        "How long a client may go on before it must prove again who it is; 0 for as long as it likes (KIP-368).";
+        "Maximum session lifetime before a client must re-authenticate; 0 means no limit (KIP-368).";
     other "delegation.token.expiry.check.interval.ms": long(1) => "3600000",
         "How often expired delegation tokens are removed.";
     other "delegation.token.expiry.time.ms": long(1) => "86400000",
@@ -18,31 +18,31 @@ settings! {
     other "delegation.token.max.lifetime.ms": long(1) => "604800000",
         "How long a delegation token can be renewed.";
     other "delegation.token.secret.key": PASSWORD => "",
-        "The key that makes delegation tokens. Without one there are none.";
+        "The secret for generating and verifying delegation tokens. Without it, they are disabled.";
     served "listener.security.protocol.map": TEXT => "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT",
         "The security protocol of each listener, by the listener's name.";
     other "principal.builder.class": CLASS => "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
-        "Code that finds a user's name from the connection.";
+        "Class that derives the principal from a connection.";
     served "sasl.enabled.mechanisms": list_of(&["GSSAPI", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]) => "GSSAPI",
-        "The mechanisms by which clients may prove who they are.";
+        "The SASL mechanisms with which clients may authenticate.";
     other "sasl.kerberos.principal.to.local.rules": LIST => "DEFAULT",
-        "How a Kerberos name becomes a user's.";
+        "Rules that map Kerberos principals to user names.";
     other "sasl.mechanism.controller.protocol": TEXT => "GSSAPI",
-        "How nodes prove to controllers who they are.";
+        "SASL mechanism for connections to controllers.";
     other "sasl.mechanism.inter.broker.protocol": TEXT => "GSSAPI",
-        "How brokers prove to each other who they are.";
+        "SASL mechanism for connections between brokers.";
     other "sasl.server.callback.handler.class": CLASS => "",
-        "Code that checks clients' credentials.";
+        "Class that verifies clients' credentials.";
     served "sasl.server.max.receive.size": int(1) => "524288",
-        "Largest request of a client that has not proven yet who it is.";
+        "Maximum size of a request before authentication has completed.";
     other "ssl.allow.dn.changes": BOOLEAN => "false",
-        "Whether a renewed certificate may have another distinguished name.";
+        "Whether a renewed certificate may have a different distinguished name.";
     other "ssl.allow.san.changes": BOOLEAN => "false",
-        "Whether a renewed certificate may have other alternative names.";
+        "Whether a renewed certificate may have different subject alternative names.";
     served "ssl.client.auth": one_of(&["required", "requested", "none"]) => "none",
-        "Whether clients must show a certificate.";
+        "Whether clients must present a certificate.";
     other "ssl.principal.mapping.rules": TEXT => "DEFAULT",
-        "How the name in a certificate becomes a user's.";
+        "Rules that map a certificate's distinguished name to a user name.";
     served "super.users": TEXT => "",
-        "Users who may do everything, separated by semicolons, as in User:alice;User:bob.";
+        "Principals that bypass ACLs, separated by semicolons, as in User:alice;User:bob.";
 }
