@@ -35,11 +35,6 @@ pub struct OwnName {
 }
 
 impl OwnName {
-    /// Translates a Kafka value into the library's.
-    pub fn own_value<'v>(&self, value: &'v str) -> &'v str {
-        self.values.iter().find(|(_, kafkas)| value == *kafkas).map_or(value, |(own, _)| own)
-    }
-
     /// Translates one of the library's values into Kafka's.
     pub fn value(&self, own: &str) -> String {
         let known = self.values.iter().find(|(value, _)| own.eq_ignore_ascii_case(value));
@@ -130,11 +125,6 @@ impl ClientLibrary {
             ],
             (ClientLibrary::Java, _) | (_, Side::Broker | Side::Topic | Side::Group) => &[],
         }
-    }
-
-    /// Returns the library's alias for a setting; `None` if it uses Kafka's name.
-    pub fn own_name(self, side: Side, kafkas: &str) -> Option<&'static OwnName> {
-        self.own_names(side).iter().find(|own| own.kafkas == kafkas)
     }
 
     /// Returns all of the library's aliases.
