@@ -1,7 +1,7 @@
 //! Host files: where a program may write, and how its writes and syncs reach the simulated disk.
 //!
 //! Also reads the state of real processes from the host's `/proc` (proc(5)).
-#![allow(clippy::disallowed_methods, reason = "the real system's own files")]
+#![allow(clippy::disallowed_methods, reason = "these are the host's files")]
 
 use std::{
     fs,

@@ -7,7 +7,6 @@ use std::{
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, Waker},
-    time::Duration,
 };
 
 use rand::{Rng as _, RngExt as _};
@@ -26,6 +25,7 @@ use crate::{
     signals::Alarm,
     status::{self, OwnFiles},
     time::{CALL, LocalClock},
+    watchdog::{LOOK_EVERY, Patience},
 };
 
 /// The limit on the size of a file, in bytes (`RLIMIT_FSIZE`).
@@ -40,19 +40,6 @@ const CALLS_BETWEEN_LOOKS: u64 = 200_000;
 /// The budget of free calls per turn. It is finite so that a thread that polls for a file lets time advance and other
 /// threads run.
 pub(crate) const FREE_CALLS: u64 = 1_000;
-
-/// How often the watchdog checks a program that makes no calls, in real time.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
-
-/// A thread that is blocked in the host kernel for this many checks is considered deadlocked: it waits for a thread
-/// that cannot be scheduled before it yields.
-const LOOKS_AT_A_SLEEPER: u32 = 3;
-
-/// The limit on CPU time between two intercepted calls. The whole simulation waits meanwhile.
-const LONGEST_TURN: Duration = Duration::from_secs(10);
-
-/// The limit on the real time of a passed-through call, such as a read from a slow disk.
-const LONGEST_CALL: Duration = Duration::from_secs(60);
 
 /// The outcome of a system call handler.
 #[derive(Clone, Debug)]
@@ -151,38 +138,6 @@ pub(crate) struct Process {
     pub descriptors: Descriptors,
     /// True for a zombie: it has exited but has not been reaped.
     pub has_ended: bool,
-}
-
-/// Detects a program that has stopped making intercepted calls. Checked every [`LOOK_EVERY`] of real time.
-#[derive(Default)]
-struct Patience {
-    looks: u32,
-    /// The number of consecutive checks that found the running thread blocked in the host kernel.
-    asleep: u32,
-    /// The program's CPU time at the first check.
-    computed: Option<Duration>,
-}
-
-impl Patience {
-    fn check(&mut self, threads: &[Thread]) -> Result<(), Stop> {
-        let busy = threads.iter().find(|thread| matches!(thread.state, ThreadState::Running));
-        let computed = busy.map_or(Duration::ZERO, |thread| files::cpu_time(thread.process));
-        let since = *self.computed.get_or_insert(computed);
-        self.looks += 1;
-        let call = busy.and_then(|thread| files::sleeps_in(thread.process, thread.id));
-        self.asleep = if call.is_some() { self.asleep + 1 } else { 0 };
-        if let Some(call) = call.filter(|_| self.asleep == LOOKS_AT_A_SLEEPER) {
-            let name = calls::name(call);
-            return Err(Stop::Limit(format!(
-                "it waits in the system call {name}, for a lock on a file or for a named pipe. These are not simulated"
-            )));
-        }
-        let is_stuck = computed - since < LOOK_EVERY && self.looks * LOOK_EVERY > LONGEST_CALL;
-        if is_stuck || computed - since > LONGEST_TURN {
-            return Err(Stop::Limit("it computed for 10 s, or waited for a minute, without a system call that is simulated".into()));
-        }
-        Ok(())
-    }
 }
 
 /// The simulated kernel of one program: handles its system calls in the time of its machine. As a future, it completes
@@ -353,13 +308,13 @@ impl Kernel {
     pub fn process(&self) -> &Process {
         let process = self.thread().process;
         let found = self.processes.iter().find(|one| one.id == process);
-        found.expect("a thread's process lives as long as it")
+        found.expect("a process outlives its threads")
     }
 
     pub fn process_mut(&mut self) -> &mut Process {
         let process = self.thread().process;
         let found = self.processes.iter_mut().find(|one| one.id == process);
-        found.expect("a thread's process lives as long as it")
+        found.expect("a process outlives its threads")
     }
 
     /// Returns this future's waker, to be registered with whatever a thread blocks on.
@@ -435,7 +390,9 @@ impl Kernel {
                 Some(Happening::Called(call)) => self.called(call)?,
                 Some(Happening::Ended(process)) => self.process_ended(process)?,
                 None => {
-                    patience.check(&self.threads)?;
+                    let running =
+                        self.threads.iter().find(|it| matches!(it.state, ThreadState::Running));
+                    patience.check(running.map(|it| (it.process, it.id))).map_err(Stop::Limit)?;
                     self.look_at_folder()?;
                 }
             }
@@ -464,7 +421,7 @@ impl Kernel {
             Ok(Reply::Value(value)) => self.supervisor.answer(call, value),
             Err(Errno(error)) => self.supervisor.answer(call, -i64::from(error)),
             Ok(Reply::Run) => self.supervisor.let_run(call),
-            Ok(other) => unreachable!("a free call is answered with {other:?}"),
+            Ok(other) => unreachable!("a free call cannot have the outcome {other:?}"),
         }
     }
 
@@ -586,7 +543,7 @@ impl Kernel {
         let ThreadState::Ready(call, reply) =
             std::mem::replace(&mut thread.state, ThreadState::Running)
         else {
-            unreachable!("only a ready thread is chosen");
+            unreachable!("only a runnable thread is scheduled");
         };
         self.supervisor.set_clock(self.clock_page());
         // After any other outcome two threads may run at once, and which of them calls first is not deterministic.
@@ -602,7 +559,7 @@ impl Kernel {
             Reply::Load => self.load(&call)?,
             Reply::Leave => self.leave(&call)?,
             Reply::Exit => self.supervisor.let_run(&call)?,
-            Reply::Wait(_) => unreachable!("a waiting thread is not ready"),
+            Reply::Wait(_) => unreachable!("a blocked thread is not runnable"),
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 //!
 //! `retrial-trap` intercepts every system call that blocks, reads a clock, returns random bytes or uses the network.
 //! This crate emulates those calls with the clock, network and random streams of an `Env`, so the same seed gives the
-//! same run. All other calls pass through to the host kernel. [`run`] is the entry point.
+//! same run. All other calls pass through to the host kernel. [`run()`] is the entry point.
 //!
 //! - **One thread runs at a time**, until its next intercepted call. The seed then picks the next thread. File lookups
 //!   and `getpid` are *free calls*, which do not end the turn.
@@ -26,10 +26,11 @@
 //! | `files`, `status` | writes and fsync(2); stat(2) and getdents(2) |
 //! | `computer` | open(2), uname(2) and the emulated files in `/proc`, `/sys` and `/etc` |
 //! | `memory`, `errno` | access to the caller's memory; error numbers |
+//! | `watchdog` | detects a program that spins or blocks outside the simulation |
 //! | `warden` | kills the program if this process dies |
 //! | `meter` | measures the overhead of supervision |
 
-#[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "elsewhere nobody asks for names"))]
+#[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux resolves names"))]
 mod names;
 mod program;
 mod warden;
@@ -58,6 +59,7 @@ cfg_if::cfg_if! {
         mod tests;
         mod time;
         mod udp;
+        mod watchdog;
 
         pub use run::run;
     } else {

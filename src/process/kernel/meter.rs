@@ -48,6 +48,6 @@ impl<F> Drop for Metered<F> {
         let before = cpu_time();
         self.future = None;
         self.spent += cpu_time() - before;
-        tracing::debug!(cpu_seconds = self.spent.as_secs_f64(), "served a program");
+        tracing::debug!(cpu_seconds = self.spent.as_secs_f64(), "supervised a program");
     }
 }

@@ -54,15 +54,10 @@ impl Kernel {
         Ok(Reply::Value(self.thread().number.into()))
     }
 
-    #[cfg(target_arch = "x86_64")]
+    /// clone(2). On x86-64 the `child_tid` argument precedes `tls`; on ARM it follows.
     pub fn clone_process(&mut self, call: &Call) -> Result<Reply, Errno> {
-        let [flags, _stack, parent_number, child_number, ..] = call.arguments;
-        self.birth(flags, parent_number, child_number)
-    }
-
-    #[cfg(target_arch = "aarch64")]
-    pub fn clone_process(&mut self, call: &Call) -> Result<Reply, Errno> {
-        let [flags, _stack, parent_number, _storage, child_number, _] = call.arguments;
+        let [flags, _stack, parent_number, fourth, fifth, _] = call.arguments;
+        let child_number = if cfg!(target_arch = "x86_64") { fourth } else { fifth };
         self.birth(flags, parent_number, child_number)
     }
 
@@ -185,7 +180,7 @@ impl Kernel {
     /// execve(2). On success the process loses its other threads and its close-on-exec descriptors.
     pub fn load(&mut self, call: &Call) -> Result<(), Errno> {
         let process = self.thread().process;
-        let seeds = self.draw(16).try_into().expect("16 bytes were asked for");
+        let seeds = self.draw(16).try_into().expect("16 bytes were requested");
         if !self.supervisor.load(call, process, seeds)? {
             return Ok(());
         }

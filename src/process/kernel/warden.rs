@@ -19,7 +19,7 @@ impl Warden {
     /// Fails if the shell cannot be started.
     pub fn of(group: u32, then: &[String]) -> io::Result<Self> {
         let shell = Command::new("/bin/sh")
-            .args(["-c", SCRIPT, "retrial-warden", &group.to_string()])
+            .args(["-c", SCRIPT, "retrial-reaper", &group.to_string()])
             .args(then)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())

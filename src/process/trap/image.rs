@@ -138,7 +138,7 @@ pub(crate) fn wait_for_stop(thread: Pid) -> io::Result<i32> {
     match waited {
         -1 => Err(io::Error::last_os_error()),
         _ if libc::WIFSTOPPED(status) => Ok(status),
-        _ => Err(io::Error::other("the program was killed while it was loaded")),
+        _ => Err(io::Error::other("the program was killed while it was being traced")),
     }
 }
 

@@ -262,7 +262,7 @@ unsafe fn tell(report: RawFd, number: i32, descriptor: Option<RawFd>) {
     let _ = sendmsg(report, &[io::IoSlice::new(&number)], &mut control, SendFlags::empty());
 }
 
-#[allow(clippy::disallowed_methods, reason = "a real program has a real input, which is empty")]
+#[allow(clippy::disallowed_methods, reason = "a real program's stdin is the real /dev/null")]
 pub(crate) fn open_null() -> io::Result<OwnedFd> {
     Ok(std::fs::File::open("/dev/null")?.into())
 }
@@ -276,13 +276,13 @@ fn take_listener(answer: &UnixStream) -> io::Result<(OwnedFd, bool)> {
     let received = recvmsg(answer, &mut [io::IoSliceMut::new(&mut number)], &mut control, flags)?;
     let number = i32::from_ne_bytes(number);
     if received.bytes != 4 {
-        return Err(io::Error::other("the new process ended before its program"));
+        return Err(io::Error::other("the child exited before it could execute the program"));
     }
     if number < 0 {
         let error = io::Error::from_raw_os_error(-number);
         let needed = "Linux 5.19, and a container that allows it";
         return Err(io::Error::other(format!(
-            "its system calls cannot be held ({error}): this needs {needed}"
+            "its system calls cannot be intercepted ({error}): this needs {needed}"
         )));
     }
     let descriptors = control.drain().filter_map(|message| match message {
@@ -297,7 +297,7 @@ fn take_listener(answer: &UnixStream) -> io::Result<(OwnedFd, bool)> {
 /// Opens a pidfd, which refers to the process even if its pid is reused (pidfd_open(2)).
 pub(crate) fn handle_of(process: Pid) -> io::Result<OwnedFd> {
     let process = rustix::process::Pid::from_raw(process);
-    let process = process.ok_or_else(|| io::Error::other("0 is no process"))?;
+    let process = process.ok_or_else(|| io::Error::other("0 is not a valid pid"))?;
     Ok(pidfd_open(process, PidfdFlags::empty())?)
 }
 

@@ -100,7 +100,7 @@ impl Shortcuts {
             list.extend(path.as_os_str().as_bytes().iter().take(LONGEST_EXCEPTION));
             list.push(0);
         }
-        assert!(EXCEPTIONS + list.len() < PAGE, "a page has room for 11 exceptions");
+        assert!(EXCEPTIONS + list.len() < PAGE, "the data page holds at most 11 exceptions");
         pages.set(Number::ForeignBefore, foreign.before);
         pages.write(EXCEPTIONS, &list)?;
         pages.write(SHORTCUT, code())
@@ -147,17 +147,17 @@ fn jump(from: u64, to: u64) -> Option<Vec<u8>> {
 // Entered with the call's registers, and the return address in rcx. Like `syscall`, it clobbers rax, rcx and r11.
 #[cfg(target_arch = "x86_64")]
 core::arch::global_asm!(
-    ".pushsection .text.retrial_shortcut, \"ax\", @progbits",
-    ".globl retrial_shortcut_begin, retrial_shortcut_end",
-    "retrial_shortcut_begin:",
-    "    lea rsp, [rsp - 128]", // A function may keep data there.
+    ".pushsection .text.retrial_fast_path, \"ax\", @progbits",
+    ".globl retrial_fast_path_begin, retrial_fast_path_end",
+    "retrial_fast_path_begin:",
+    "    lea rsp, [rsp - 128]", // Skip the red zone.
     "    push rcx",
     "    push rax",
     "    push r9",
     "    push r8",
-    "    lea r8, [rip + retrial_shortcut_begin - {shortcut}]",
+    "    lea r8, [rip + retrial_fast_path_begin - {fast_path}]",
     "    cmp qword ptr [r8 + {free_calls}], 1",
-    "    jbe .Lhold",
+    "    jbe .Lintercept",
     "    cmp eax, {fstat}",
     "    je .Lby_status",
     "    cmp eax, {openat}",
@@ -168,32 +168,32 @@ core::arch::global_asm!(
     "    je .Lfutex",
     "    mov r11, [r8 + {thread}]",
     "    cmp eax, {gettid}",
-    "    je .Lquiet",
+    "    je .Lnoop",
     "    cmp eax, {getpid}",
-    "    jne .Lhold",
+    "    jne .Lintercept",
     "    mov rax, [r8 + {process}]",
     "    jmp .Ldone",
     // The address is in rdi. If it has no waiter, r11 counts down to 0, which is the result.
     ".Lfutex:",
     "    cmp esi, {wake}",
-    "    jne .Lhold",
+    "    jne .Lintercept",
     "    mov r11, [r8 + {awaited}]",
     ".Lnext_address:",
     "    test r11, r11",
-    "    jz .Lquiet",
+    "    jz .Lnoop",
     "    cmp rdi, [r8 + {awaited} + 8 * r11]",
-    "    je .Lhold",
+    "    je .Lintercept",
     "    dec r11",
     "    jmp .Lnext_address",
     // The result is in r11.
-    ".Lquiet:",
+    ".Lnoop:",
     "    mov rcx, [r8 + {monotonic}]",
     "    add rcx, [r8 + {call_time}]",
-    "    cmp rcx, [r8 + {quiet_until}]",
-    "    jae .Lhold",
+    "    cmp rcx, [r8 + {noop_until}]",
+    "    jae .Lintercept",
     "    mov [r8 + {monotonic}], rcx",
-    "    mov [r8 + {quiet_ended}], rcx",
-    "    inc qword ptr [r8 + {quiet_calls}]",
+    "    mov [r8 + {noop_ended}], rcx",
+    "    inc qword ptr [r8 + {noop_calls}]",
     "    mov rcx, [r8 + {free_calls_of_turn}]",
     "    mov [r8 + {free_calls}], rcx",
     "    mov [rsp + 16], r11",
@@ -203,7 +203,7 @@ core::arch::global_asm!(
     "    cmp edi, {working_directory}",
     "    jne .Lby_status",
     "    test rsi, rsi",
-    "    jz .Lhold",
+    "    jz .Lintercept",
     "    cmp byte ptr [rsi], 0x2f", // "/"
     "    jne .Lby_status",
     "    mov rcx, rsi",
@@ -218,7 +218,7 @@ core::arch::global_asm!(
     "    lea r9, [r8 + {exceptions}]",
     ".Lnext_exception:",
     "    cmp byte ptr [r9], 0",
-    "    je .Lforeign",
+    "    je .Lexternal",
     "    lea rcx, [rsi - 1]",
     ".Lnext_byte:",
     "    mov r11b, [r9]",
@@ -233,31 +233,31 @@ core::arch::global_asm!(
     "    cmp byte ptr [r9 - 1], 0",
     "    jne .Lrest_of_exception",
     "    jmp .Lnext_exception",
-    ".Lforeign:",
+    ".Lexternal:",
     "    mov r9d, {mark}",
     "    syscall",
     "    jmp .Ldone",
     // A stat has no side effects, so the call can still be intercepted if the file turns out not to be external.
     ".Lby_status:",
     "    cmp eax, {openat}",
-    "    je .Lhold",
+    "    je .Lintercept",
     "    mov r9d, {mark}",
     "    syscall",
     "    test rax, rax",
-    "    jnz .Lhold",
+    "    jnz .Lintercept",
     "    mov rcx, rdx",
     "    cmp dword ptr [rsp + 16], {fstat}",
     "    cmove rcx, rsi",
     "    test dword ptr [rcx + {mode}], {special}",
-    "    jnz .Lhold",
+    "    jnz .Lintercept",
     "    mov rcx, [rcx + {changed}]",
     "    cmp rcx, [r8 + {before}]",
-    "    jae .Lhold",
+    "    jae .Lintercept",
     ".Ldone:",
     "    dec qword ptr [r8 + {free_calls}]",
     "    mov [rsp + 16], rax",
     "    jmp .Lreturn",
-    ".Lhold:",
+    ".Lintercept:",
     "    sub qword ptr [rsp + 24], {call_bytes}",
     ".Lreturn:",
     "    pop r8",
@@ -266,20 +266,20 @@ core::arch::global_asm!(
     "    pop rcx",
     "    lea rsp, [rsp + 128]",
     "    jmp rcx",
-    "retrial_shortcut_end:",
+    "retrial_fast_path_end:",
     ".popsection",
-    shortcut = const SHORTCUT,
+    fast_path = const SHORTCUT,
     exceptions = const EXCEPTIONS,
     free_calls = const 8 * Number::FreeCalls as usize,
     process = const 8 * Number::Process as usize,
     before = const 8 * Number::ForeignBefore as usize,
     monotonic = const 8 * Number::Monotonic as usize,
-    quiet_until = const 8 * Number::QuietUntil as usize,
+    noop_until = const 8 * Number::QuietUntil as usize,
     call_time = const 8 * Number::CallTime as usize,
     thread = const 8 * Number::Thread as usize,
     free_calls_of_turn = const 8 * Number::FreeCallsOfTurn as usize,
-    quiet_calls = const 8 * Number::QuietCalls as usize,
-    quiet_ended = const 8 * Number::QuietEnded as usize,
+    noop_calls = const 8 * Number::QuietCalls as usize,
+    noop_ended = const 8 * Number::QuietEnded as usize,
     awaited = const 8 * Number::Awaited as usize,
     mark = const crate::filter::MARK,
     call_bytes = const SYSTEM_CALL.len(),
@@ -301,11 +301,11 @@ core::arch::global_asm!(
 #[cfg(target_arch = "x86_64")]
 fn code() -> &'static [u8] {
     unsafe extern "C" {
-        static retrial_shortcut_begin: u8;
-        static retrial_shortcut_end: u8;
+        static retrial_fast_path_begin: u8;
+        static retrial_fast_path_end: u8;
     }
-    let begin = &raw const retrial_shortcut_begin;
-    let length = &raw const retrial_shortcut_end as usize - begin as usize;
+    let begin = &raw const retrial_fast_path_begin;
+    let length = &raw const retrial_fast_path_end as usize - begin as usize;
     // SAFETY: the two labels enclose the code above, which is part of this program's own text and never changes.
     unsafe { std::slice::from_raw_parts(begin, length) }
 }
