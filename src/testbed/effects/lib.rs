@@ -13,10 +13,12 @@
 //! | `rivals` | detects a second field that could also be the id |
 //! | `wildcards` | compares the text that `{*}` matches in different lines |
 //! | `receipts` | tracks which machine has received which record, and at which offset |
+//! | `advice` | explains why an effect cannot be attributed |
 //! | `tracker` | follows records through members and retry topics, and returns history events |
 //!
 //! An ambiguous effect is never attributed: it becomes [`Uncertain`](retrial_history::ProgramEvent::Uncertain).
 
+mod advice;
 mod binary;
 mod catalog;
 mod pattern;

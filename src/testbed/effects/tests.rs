@@ -484,7 +484,7 @@ fn a_second_field_that_may_be_the_id_is_doubted_until_the_scenario_names_one() {
     );
     assert_eq!(run(Some("id"), ORDER, [0, 1, 2, 3, 5, 5]), ("0 1 2 3 4 5".into(), String::new()));
     assert_ne!(run(None, r#"{"id": {i}, "size": 5}"#, [0, 1, 2, 3, 5, 5]).1, "");
-    // The same reading, a quantity, a constant, and a number that is no id.
+    // The same reading, a quantity, a constant, and a number that is not an id.
     for others in [[0, 1, 2, 3, 4, 5], [1, 3, 2, 1, 1, 2], [9; 6], [1, 2, 3, 4, 5, 99]] {
         assert_eq!(run(None, ORDER, others).1, "", "{others:?}");
     }

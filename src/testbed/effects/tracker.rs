@@ -8,6 +8,7 @@ use retrial_plan::{EffectPlan, ServiceCall, Visible};
 use retrial_types::TopicPartition;
 use rustc_hash::FxHashMap as HashMap;
 
+use crate::advice::{ONE_EFFECT, UNIQUE_ID, explain, explain_shared_id};
 use crate::catalog::{Catalog, Work};
 use crate::pattern::{Mention, Pattern, url_decoded};
 use crate::receipts::{Process, Receipts};
@@ -18,10 +19,6 @@ use crate::words::name;
 
 /// The most characters of an effect that a message quotes.
 const QUOTED: usize = 120;
-
-const UNIQUE_ID: &str = "Put {uuid} into the record's value and into the effect";
-
-const ONE_EFFECT: &str = "Choose an effect that the program has once for each record, such as a line that it prints after the last part";
 
 /// An HTTP request to a simulated service.
 #[derive(Clone, Copy, Debug)]
@@ -209,7 +206,10 @@ impl Tracker {
             Err(doubt) if is_read => {
                 let what =
                     format!("the record `{}` that the program sent to {topic}", quoted(&mention));
-                self.doubt(None, format!("{what} {}", self.explain(doubt, None, &mention)))
+                self.doubt(
+                    None,
+                    format!("{what} {}", explain(&self.catalog, doubt, None, &mention)),
+                )
             }
             Err(_) => Vec::new(),
         }
@@ -290,8 +290,7 @@ impl Tracker {
         let repeating =
             (0..self.effects.len()).filter_map(|effect| self.of_repeating_field(effect));
         for it in changed.chain(repeating) {
-            let why = self
-                .explain_shared_id(it.effect, &it.mention)
+            let why = explain_shared_id(&self.catalog, self.id(it.effect), &it.mention)
                 .unwrap_or_else(|| format!("fits several records of the group. {UNIQUE_ID}"));
             doubts.push((
                 it.effect,
@@ -446,7 +445,7 @@ impl Tracker {
                 let reason = format!(
                     "`{}` in the effect {visible} {}",
                     quoted(&mention),
-                    self.explain(doubt, Some(effect), &mention)
+                    explain(&self.catalog, doubt, self.id(Some(effect)), &mention)
                 );
                 return self.doubt(Some(effect), reason);
             }
@@ -587,45 +586,6 @@ impl Tracker {
             events.push(ProgramEvent::Forwarded { of: of.clone(), copy: copy.clone() });
         }
         events
-    }
-
-    fn explain_shared_id(&self, effect: Option<usize>, mention: &Mention) -> Option<String> {
-        let id = self.catalog.shared_id(mention, self.id(effect))?;
-        Some(format!(
-            "cannot be traced by its id, because several records have the id {id}. Give each record a unique id, or put \
-             the record's place (orders-0@17) into the effect. If the program skips a duplicate, let it print the place \
-             in a line that is an effect with alternative = true"
-        ))
-    }
-
-    fn explain(&self, doubt: Doubt, effect: Option<usize>, mention: &Mention) -> String {
-        if let Some(why) =
-            self.explain_shared_id(effect, mention).filter(|_| doubt == Doubt::NoRecord)
-        {
-            return why;
-        }
-        match doubt {
-            Doubt::Recurring => format!(
-                "has the id of one record several times, for parts of its work or as a repetition. {ONE_EFFECT}; for a \
-                 list of ids write {{records}}"
-            ),
-            Doubt::NoRecord if self.catalog.has_shared_code(mention) => {
-                format!("fits several records. {UNIQUE_ID}")
-            }
-            Doubt::NoRecord if self.id(effect).is_some() => format!(
-                "has no id of a record that the program received from its `topics` in the field that `id` names. \
-                 {UNIQUE_ID}, or correct `id`"
-            ),
-            Doubt::NoRecord => format!(
-                "has no id of a record that the program received from its `topics`. {UNIQUE_ID}, or name the id's field \
-                 with the key `id`"
-            ),
-            Doubt::Ambiguous => format!(
-                "can be read in several ways. Single out the id with {{*}} in the pattern or with the key `id`; for a list \
-                 of ids write {{records}}. If records have the same id: {}",
-                UNIQUE_ID.to_lowercase()
-            ),
-        }
     }
 
     fn torn(&mut self, effect: usize, line: &str) -> Vec<ProgramEvent> {

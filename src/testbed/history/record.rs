@@ -39,7 +39,7 @@ impl FromStr for RecordId {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        parse(text).ok_or_else(|| format!("`{text}` is no record identity"))
+        parse(text).ok_or_else(|| format!("`{text}` is not a record id"))
     }
 }
 

@@ -49,7 +49,7 @@ impl Ground {
             let near = nearest(name, names.chain(entries.iter().map(|entry| entry.name)));
             let help = near.map(|near| format!("did you mean `{near}`? ")).unwrap_or_default();
             return Err(format!(
-                "`{name}` is no file, campaign or past behaviour: {help}`retrial hunt --list` names them"
+                "`{name}` is not a file, campaign or historical bug: {help}`retrial hunt --list` lists them"
             ));
         };
         Ok(Ground { name: name.to_owned(), plans, release: None })

@@ -1,4 +1,4 @@
-// Lets a release do what trials ask of it, so that the JVM can list the classes that this needs.
+// Exercises a release as trials do, so that the JVM can list the classes to put in the CDS archive.
 
 import java.time.Duration;
 import java.util.List;
@@ -64,7 +64,7 @@ public class Rehearsal {
         producer.commitTransaction();
         consumer.close();
 
-        // Another leader, and a smaller ISR.
+        // Force a leader change and an ISR shrink.
         var alone = new NewPartitionReassignment(List.of(2));
         admin.alterPartitionReassignments(Map.of(ORDERS, Optional.of(alone))).all().get();
         Thread.sleep(1000);

@@ -179,7 +179,7 @@ impl Logs {
                     news.push(News::Rewritten(partition.clone()));
                 }
             }
-            let segment = self.segments.get_mut(&path).expect("it is there now");
+            let segment = self.segments.get_mut(&path).expect("the segment was just inserted");
             if now.len() < segment.length {
                 segment.simulated.set_len(now.len())?;
                 news.push(News::Cut(partition, segment.length - now.len()));

@@ -2,7 +2,7 @@
 //! (CDS) archive, which more than halves a JVM's start-up time.
 #![allow(
     clippy::disallowed_methods,
-    reason = "a release lies in real files, and is prepared in real time"
+    reason = "a release consists of real files, and is prepared in real time"
 )]
 
 use std::{
@@ -63,27 +63,29 @@ impl Release {
         let given = Path::new(name);
         let is_folder = given.is_dir();
         if !is_folder && !name.starts_with(|first: char| first.is_ascii_digit()) {
-            return Err(format!("{name} is no release like 4.4.0, and no folder"));
+            return Err(format!("{name} is neither a version such as 4.4.0 nor a directory"));
         }
         let about = |what: &str, error: io::Error| format!("Apache Kafka {name}: {what}: {error}");
         let cached = cached_folder(&format!("kafka-{}", name.trim_matches('/').replace('/', "-")));
-        let (folder, _lock) = cached.map_err(|error| about("no folder for it", error))?;
+        let (folder, _lock) =
+            cached.map_err(|error| about("cannot create its cache directory", error))?;
         let jars = if is_folder { given } else { &folder }.join(JARS);
         if !is_folder && !jars.is_dir() {
-            say(&format!("Maven brings Apache Kafka {name}"));
+            say(&format!("downloading Apache Kafka {name} with Maven"));
             let artifacts = [
                 ["org.apache.kafka", "kafka_2.13", name],
                 ["org.apache.kafka", "kafka-tools", name],
                 // Logs the broker's errors to stderr.
                 ["org.slf4j", "slf4j-simple", "1.7.36"],
             ];
-            bring(&artifacts, &folder).map_err(|error| about("Maven did not bring it", error))?;
+            bring(&artifacts, &folder)
+                .map_err(|error| about("Maven could not download it", error))?;
         }
-        let class_path = class_path(&jars).map_err(|error| about("it has no jars", error))?;
+        let class_path = class_path(&jars).map_err(|error| about("cannot list its jars", error))?;
         let release = Release { folder, class_path };
         if !release.folder.join(CLASSES).exists() {
-            say(&format!("Apache Kafka {name} starts for the first time"));
-            release.format().map_err(|error| about("it could not format a directory", error))?;
+            say(&format!("preparing Apache Kafka {name} for its first use"));
+            release.format().map_err(|error| about("cannot format a log directory", error))?;
             release.archive_classes().map_err(|error| about("it did not start", error))?;
         }
         Ok(release)

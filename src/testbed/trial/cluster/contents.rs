@@ -108,7 +108,7 @@ fn batches(segment: &[u8]) -> impl Iterator<Item = &[u8]> {
 }
 
 fn number<const N: usize>(batch: &[u8], at: usize) -> [u8; N] {
-    batch[at..at + N].try_into().expect("a batch has its whole head")
+    batch[at..at + N].try_into().expect("a batch has a complete header")
 }
 
 fn place(batch: &[u8]) -> BatchAt {

@@ -310,7 +310,7 @@ impl Machines {
         let stopped = self.record_of_all(node, None, MachineEvent::Stopped { loss });
         let supervised = self.by_name.lock().get(node).and_then(|machine| machine.restart_after);
         if let (Exit::Failed | Exit::Died, Some(time)) = (exit, supervised) {
-            self.by_name.lock().get_mut(node).expect("it was there").again = true;
+            self.by_name.lock().get_mut(node).expect("the machine exists").again = true;
             let machines = self.clone();
             let node = node.clone();
             self.world.spawn(Box::pin(async move {

@@ -176,7 +176,10 @@ fn variables(
 }
 
 /// Adds the variables that hold host paths, unless the plan sets them.
-#[allow(clippy::disallowed_methods, reason = "the way to the program's interpreter")]
+#[allow(
+    clippy::disallowed_methods,
+    reason = "the program needs the host's paths to find its interpreter"
+)]
 fn add_paths(program: &mut retrial_kernel::Program) {
     let passed_on = PASSED_ON.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
     let temporary = program.directory.join("tmp");

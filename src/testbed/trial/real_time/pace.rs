@@ -16,7 +16,7 @@ pub async fn keep_pace(world: World) {
         world.sleep(TICK).await;
         let passed = Duration::from_nanos(world.now().as_nanos());
         let ahead = passed.saturating_sub(real_time(ClockId::Monotonic) - began);
-        #[allow(clippy::disallowed_methods, reason = "the world waits, with all of its machines")]
+        #[allow(clippy::disallowed_methods, reason = "this must block the whole simulation")]
         thread::sleep(ahead);
     }
 }

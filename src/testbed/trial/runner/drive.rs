@@ -427,7 +427,7 @@ impl Drive {
                     }
                 }
                 Some(open) => {
-                    tracing::debug!(at = ?now, open, "not quiet");
+                    tracing::debug!(at = ?now, open, "not quiescent");
                     if let Some(rest) = self.rest(&open, limit)? {
                         return Ok(rest);
                     }

@@ -1,4 +1,4 @@
-//! Runs one trial from plan and seed to judgements, and sweeps of many.
+//! Runs one trial from a plan and a seed to its verdicts, or many trials in parallel.
 
 mod chaos;
 mod drive;

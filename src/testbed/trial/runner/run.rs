@@ -47,8 +47,8 @@ fn run_apart(
             .name(format!("{} seed {seed}", plan.name))
             .stack_size(STACK_BYTES)
             .spawn_scoped(scope, || run_here(plan, variant, seed, options))
-            .expect("the system has a thread to give");
-        // The world catches the panics of its machines; only the testbed itself can panic here.
+            .expect("a thread can be spawned");
+        // The simulator catches the panics of its machines; only the testbed itself can panic here.
         trial.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })
 }

@@ -86,7 +86,7 @@ impl Asked<'_> {
     }
 
     fn broke(self, rule: &str) -> ! {
-        panic!("an answer of {} breaks the rule that {rule}", name_of(self.broker));
+        panic!("a response from {} violates the rule that {rule}", name_of(self.broker));
     }
 
     /// Describes all partitions page by page, and the producers of each.

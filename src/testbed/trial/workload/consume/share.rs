@@ -72,7 +72,7 @@ impl Run {
             }
             LoopStep::Commit => self.consumer.commit_sync().await,
             LoopStep::CommitAsync => self.consumer.commit_async(),
-            _ => unreachable!("a scenario with {step:?} in a share group is refused"),
+            _ => unreachable!("a scenario with {step:?} in a share group is rejected"),
         }
         Next::Step
     }
