@@ -1,13 +1,14 @@
-//! Reads the planted bugs from the files in `bugs/`, and writes one into the text of its source file.
+//! Reads the mutants from the files in `bugs/`, and inserts them into the text of their source files.
 
 use std::{collections::BTreeMap, fs, ops::Range, path::Path};
 
 use serde::Deserialize;
 
-/// A mistake of the kind that real brokers and clients had.
+/// A mutant: a deliberate bug of the kind that real brokers and clients have had.
 ///
-/// Without `when`, `right` and `wrong` are expressions without effects, whose values can be compared. The bug's place
-/// counts as reached if they differ. With `when` they may be statements, and the place is reached if `when` holds.
+/// Without `when`, `right` and `wrong` are expressions without side effects whose values can be compared, and the
+/// mutant counts as reached if they differ. With `when` they may be statements, and the mutant is reached if `when`
+/// holds.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Bug {
@@ -16,25 +17,25 @@ pub struct Bug {
     pub name: String,
     /// One sentence: which component does what wrongly.
     pub description: String,
-    /// The source file, from `src/kafka` on.
+    /// The source file, relative to `src/kafka`.
     pub file: String,
-    /// A text that the file has once. `right` is then the first such text behind its start.
+    /// An anchor that occurs exactly once in the file. `right` is then the first match at or after its start.
     pub after: Option<String>,
-    /// The code that is there. Line breaks and indentation do not matter.
+    /// The original code. Line breaks and indentation are ignored.
     pub right: String,
     /// The code that runs in its place.
     pub wrong: String,
-    /// A condition without effects. It must hold whenever `wrong` would do something else than `right`.
+    /// A condition without side effects. It must hold whenever `wrong` would behave differently from `right`.
     pub when: Option<String>,
-    /// The causes that tell the story truly.
+    /// The causes that count as a correct diagnosis.
     #[serde(default)]
     pub causes: Vec<String>,
 }
 
-/// Returns the bugs of all files in `folder`, in the order of the files and then of their tables.
+/// Returns the mutants of all files in `folder`, in the order of the files and then of their tables.
 ///
 /// # Errors
-/// Names the file that cannot be read, or a name that two bugs have.
+/// Names the file that cannot be read, or a name that two mutants have.
 pub fn bugs(folder: &Path) -> Result<Vec<Bug>, String> {
     let entries = fs::read_dir(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
     let mut files: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
@@ -58,10 +59,10 @@ pub fn bugs(folder: &Path) -> Result<Vec<Bug>, String> {
     Ok(bugs)
 }
 
-/// Returns the text of a source file with these bugs in it, each behind the switch.
+/// Returns the text of a source file with these mutants inserted, each guarded by the run-time switch.
 ///
 /// # Errors
-/// Names a bug whose code is not in the text, is there several times, or overlaps with that of another bug.
+/// Names a mutant whose code is not in the text, occurs several times, or overlaps that of another mutant.
 pub fn planted(text: &str, bugs: &[&Bug]) -> Result<String, String> {
     let mut places = Vec::new();
     for bug in bugs {
@@ -104,7 +105,7 @@ impl Bug {
     }
 }
 
-/// Returns where the text has the wanted code, with any white space between its signs.
+/// Returns the ranges at which `wanted` occurs in the text, ignoring white space.
 fn occurrences(text: &str, wanted: &str) -> Vec<Range<usize>> {
     let wanted: Vec<u8> = wanted.bytes().filter(|sign| !sign.is_ascii_whitespace()).collect();
     let (offsets, signs): (Vec<usize>, Vec<u8>) =

@@ -1,4 +1,4 @@
-//! Makes the copy of the project that has all bugs in it, and builds its program.
+//! Creates a copy of the project that contains all mutants, and builds its binary.
 
 use std::{
     collections::BTreeMap,
@@ -9,16 +9,16 @@ use std::{
 
 use crate::bug::{Bug, planted};
 
-/// The files and folders that a build reads. Cargo finds `.cargo` above the copy.
+/// The files and directories that a build reads. Cargo finds `.cargo` above the copy.
 const COPIED: [&str; 7] =
     ["Cargo.toml", "Cargo.lock", "build.rs", "src", "sims", "tests", "scenarios"];
-/// The crate that gets the switch. All crates with bugs import it.
+/// The crate that gets the switch. All crates with mutants import it.
 const TYPES: &str = "src/kafka/types";
 
-/// Returns the text of each file that differs in the copy, by its path from `root` on.
+/// Returns the text of each file that differs in the copy, by its path relative to `root`.
 ///
 /// # Errors
-/// Has a line for each file whose bugs no longer fit it.
+/// Has a line for each file whose mutants no longer apply.
 pub fn changed_files(root: &Path, bugs: &[Bug]) -> Result<BTreeMap<PathBuf, String>, String> {
     let mut by_file: BTreeMap<PathBuf, Vec<&Bug>> = BTreeMap::new();
     for bug in bugs {
@@ -43,10 +43,11 @@ fn read(file: &Path) -> Result<String, String> {
     fs::read_to_string(file).map_err(|error| format!("{}: {error}", file.display()))
 }
 
-/// Copies the project to `target/planted`, plants the bugs, and builds it as `cargo test` would. Returns its program.
+/// Copies the project to `target/planted`, inserts the mutants, and builds it as `cargo test` would. Returns the path
+/// of the binary.
 ///
 /// # Errors
-/// If a bug does not fit, a file cannot be written, or cargo fails.
+/// If a mutant does not apply, a file cannot be written, or cargo fails.
 pub fn build(root: &Path, bugs: &[Bug]) -> Result<PathBuf, String> {
     let changed = changed_files(root, bugs)?;
     let copy = root.join("target/planted");

@@ -1,15 +1,16 @@
-//! Plants bugs into a copy of the project, and measures how soon `retrial hunt` finds each. See `README.md` beside it.
+//! Mutation testing: inserts mutants into a copy of the project, and measures how soon `retrial hunt` finds each. See
+//! `README.md` in this directory.
 //!
-//! | file | job |
+//! | file | purpose |
 //! |---|---|
-//! | `bugs/` | the bugs: for each its story, the code that is there, and the wrong code |
-//! | `bug` | reads them, and writes one into the text of a source file |
-//! | `switch` | turns one bug of the copy on |
-//! | `copy` | makes and builds the copy |
-//! | `program` | runs one seed with the copy's program |
-//! | `search` | runs the seeds of a hunt, until a bug shows |
-//! | `measure` | does that for each bug that the command line names |
-//! | `table` | words the results, and compares them with those in `results/` |
+//! | `bugs/` | the mutants: for each a description, the original code and the mutated code |
+//! | `bug` | reads them, and inserts them into the text of a source file |
+//! | `switch` | enables one mutant at run time |
+//! | `copy` | creates and builds the copy |
+//! | `program` | runs one seed with the copy's binary |
+//! | `search` | runs the seeds of a hunt until a mutant is detected |
+//! | `measure` | does that for each mutant named on the command line |
+//! | `table` | formats the results, and compares them with those in `results/` |
 
 // This crate runs no trial: it reads files, and starts processes.
 #![allow(clippy::disallowed_methods)]

@@ -1,4 +1,4 @@
-//! Reads the command line, measures the chosen bugs, and prints, keeps or compares the results.
+//! Parses the command line, measures the selected bugs, and prints, saves or compares the results.
 
 use std::{
     fs,
@@ -14,25 +14,26 @@ use crate::program::{Grounds, Program};
 use crate::search::{Baseline, Search, baseline, of_past, of_planted, on_all_cores};
 use crate::table::{Row, section};
 
-/// Plants bugs into a copy of the project, and measures how soon a hunt finds each
+/// Inserts mutants into a copy of the project, and measures how soon a hunt finds each
 #[derive(Parser)]
 #[command(name = "cargo bench --bench detection --")]
 struct Options {
-    /// Planted bugs, numbers of past behaviours, `planted` or `past` [default: all]
+    /// Names of mutants, numbers of historical bugs, `planted` (all mutants) or `past` (all historical bugs) [default:
+    /// all]
     names: Vec<String>,
-    /// Give up after so many trials
+    /// Stop after this many trials
     #[arg(long, default_value_t = 2_000)]
     trials: u64,
-    /// Go on until so many seeds have shown the bug
+    /// Continue until this many seeds have detected the bug
     #[arg(long, default_value_t = 3)]
     finds: usize,
-    /// Shrink the first find of one in so many bugs; with 0 of none
+    /// Shrink the first finding for one in this many bugs; 0 disables shrinking
     #[arg(long, default_value_t = 1)]
     shrink_every: u64,
     /// Write the results into sims/detection/results, with which later runs are compared
     #[arg(long)]
     keep: bool,
-    /// Cargo says this to every benchmark
+    /// Cargo passes this to every benchmark
     #[arg(long, hide = true)]
     bench: bool,
 }
@@ -40,7 +41,7 @@ struct Options {
 struct Bench {
     options: Options,
     program: Program,
-    /// The folder for the baseline and for shrunk finds.
+    /// The directory for the baseline and for shrunk findings.
     out: PathBuf,
 }
 
@@ -115,7 +116,7 @@ impl Options {
 }
 
 impl Bench {
-    /// Returns the hunt without a bug. It is kept for as long as the program stays the same.
+    /// Returns the hunt with no mutant enabled. It is cached until the binary changes.
     fn baseline(&self, campaigns: &[String]) -> Result<Baseline, String> {
         let built = fs::metadata(&self.program.path).and_then(|program| program.modified());
         let key = format!("{built:?} {}", self.options.trials);
@@ -156,7 +157,7 @@ impl Bench {
         name.bytes().map(u64::from).sum::<u64>().checked_rem(self.options.shrink_every) == Some(0)
     }
 
-    /// Shrinks the first find, and tells on standard error how each can be repeated.
+    /// Shrinks the first finding, and prints the command that reproduces each finding to stderr.
     fn row(&self, name: &str, bug: Option<&Bug>, search: Search) -> Row {
         let story = bug.map(|bug| format!(". {}", bug.description)).unwrap_or_default();
         let bug = bug.map(|bug| bug.name.as_str());

@@ -1,4 +1,4 @@
-//! Runs one seed of a hunt with the copy's program, in a process of its own: a planted bug may spin, or fill the memory.
+//! Runs one seed of a hunt with the copy's binary, in a separate process, because a mutant may spin or exhaust memory.
 
 use std::{
     collections::BTreeSet,
@@ -11,26 +11,26 @@ use serde_json::Value;
 
 use crate::switch::{REACHED, VARIABLE};
 
-/// Limits the CPU-seconds and the kilobytes of a seed, runs it, and prints its CPU time.
+/// Limits the CPU time and the memory of a seed, runs it, and prints its CPU time.
 const SHELL: &str = r#"ulimit -t "$1"; ulimit -v 8000000; shift; "$@"; times"#;
 const SECONDS_OF_A_SEED: &str = "60";
 const SECONDS_OF_SHRINKING: &str = "600";
 
-/// The program of the copy.
+/// The copy's `retrial` binary.
 pub struct Program {
     /// Its file.
     pub path: PathBuf,
 }
 
-/// The grounds of a hunt.
+/// What a hunt can target.
 pub struct Grounds {
-    /// The names of the wide campaigns.
+    /// The names of the general campaigns.
     pub campaigns: Vec<String>,
-    /// The numbers and names of the past behaviours.
+    /// The numbers and names of the historical bugs.
     pub past: Vec<(String, String)>,
 }
 
-/// One seed of one campaign or past behaviour.
+/// One seed of one campaign or historical bug.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Seed {
     /// The name that `retrial hunt` takes.
@@ -42,15 +42,15 @@ pub struct Seed {
 /// The result of a seed.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Run {
-    /// Its plan, and the variations that ran.
+    /// The number of trials: the plan, and the variations that ran.
     pub trials: u64,
     /// CPU time of the process.
     pub seconds: f64,
-    /// The bugs whose places it reached.
+    /// The mutants that it reached.
     pub places: BTreeSet<String>,
     /// Its first anomaly.
     pub find: Option<Find>,
-    /// The steps of the shrunk plan, if shrinking was asked for.
+    /// The steps of the shrunk plan, if shrinking was requested.
     pub steps: Option<u64>,
 }
 
@@ -61,7 +61,7 @@ pub struct Find {
     pub checker: String,
     /// The cause of a violated guarantee; `None` for other anomalies.
     pub cause: Option<String>,
-    /// Its sentence.
+    /// Its description.
     pub what: String,
 }
 
@@ -81,14 +81,14 @@ impl Program {
         Ok(Grounds { campaigns, past: rows(past).collect() })
     }
 
-    /// Runs a seed with this bug, or with none.
+    /// Runs a seed with this mutant enabled, or with none.
     pub fn run(&self, seed: &Seed, bug: Option<&str>) -> Run {
         self.hunt(seed, bug, SECONDS_OF_A_SEED, &["--no-shrink"])
     }
 
-    /// Does the same, shrinks the find, and writes it into `folder`.
+    /// Like [`Self::run`], but also shrinks the finding and writes it into `folder`.
     pub fn shrink(&self, seed: &Seed, bug: Option<&str>, folder: &Path) -> Run {
-        // A journal that is there belongs to another build.
+        // An existing journal belongs to another build.
         let _ = std::fs::remove_dir_all(folder);
         self.hunt(seed, bug, SECONDS_OF_SHRINKING, &["--out", &folder.to_string_lossy()])
     }
@@ -115,7 +115,7 @@ fn rows(list: &str) -> impl Iterator<Item = (String, String)> {
     })
 }
 
-/// Reads what the shell printed: the journal, a line for each shrunk find, and two lines of times.
+/// Reads what the shell printed: the journal, a line for each shrunk finding, and two lines of times.
 pub(crate) fn read(out: &str, err: &str) -> Run {
     let lines: Vec<Value> = out.lines().flat_map(serde_json::from_str).collect();
     let places = err.lines().filter_map(|line| line.strip_prefix(REACHED)).map(str::to_owned);

@@ -1,7 +1,7 @@
 //! Measures how soon a hunt finds a bug.
 //!
-//! The hunt runs once without any bug. A seed that does not reach a bug's place there would be the same with that bug, so
-//! only the others run again.
+//! The hunt runs once with no mutant enabled. A seed that does not reach a mutant in that run would behave identically
+//! with the mutant enabled, so only the other seeds are rerun.
 
 use std::{
     sync::{Mutex, PoisonError},
@@ -10,7 +10,7 @@ use std::{
 
 use crate::program::{Find, Program, Run, Seed};
 
-/// The seeds of `retrial hunt`, in its order, with their results while no bug is on.
+/// The seeds of `retrial hunt`, in its order, with their results when no mutant is enabled.
 pub type Baseline = Vec<(Seed, Run)>;
 
 /// The result of a search for one bug.
@@ -20,11 +20,11 @@ pub struct Search {
     pub trials: u64,
     /// Their CPU time.
     pub seconds: f64,
-    /// In their order.
+    /// The seeds that detected the bug, in order.
     pub hits: Vec<Hit>,
 }
 
-/// A seed that shows the bug.
+/// A seed that detects the bug.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Hit {
     pub seed: Seed,
@@ -43,7 +43,7 @@ impl Search {
     }
 }
 
-/// Runs each seed on all campaigns, until there are so many trials. `progress` gets their number so far.
+/// Runs each seed on all campaigns, up to a total of `trials` trials. `progress` is called with the number so far.
 pub fn baseline(
     program: &Program,
     campaigns: &[String],
@@ -68,11 +68,11 @@ pub fn baseline(
     baseline
 }
 
-/// Runs the baseline's seeds with a planted bug, until so many of them have shown it.
+/// Runs the baseline's seeds with a mutant enabled, until `hits` of them have detected it.
 pub fn of_planted(program: &Program, baseline: &Baseline, bug: &str, hits: usize) -> Search {
     let mut search = Search::default();
     for (seed, without) in baseline {
-        // A seed that is red by itself says nothing about the bug.
+        // A seed that fails without the mutant says nothing about it.
         let may_show = without.places.contains(bug) && without.find.is_none();
         let run = match may_show {
             true => program.run(seed, Some(bug)),
@@ -86,7 +86,8 @@ pub fn of_planted(program: &Program, baseline: &Baseline, bug: &str, hits: usize
     search
 }
 
-/// Runs the campaign of a past behaviour with that behaviour, until so many seeds have shown it or the trials are used up.
+/// Runs the campaign of a historical bug with the bug enabled, until `hits` seeds have detected it or `trials` trials
+/// have run.
 pub fn of_past(program: &Program, entry: &str, trials: u64, hits: usize) -> Search {
     let mut search = Search::default();
     let mut seed = Seed { ground: entry.to_owned(), number: 0 };

@@ -1,13 +1,13 @@
-//! The switch of the planted bugs. It becomes the module `planted` of `retrial-types`, in the copy alone.
+//! The run-time switch for mutants. In the copy only, it becomes the module `planted` of `retrial-types`.
 //!
-//! `RETRIAL_PLANTED=NAME` turns one bug on. Each trial tells on standard error which places it has reached, also those of
-//! bugs that are off. A trial that reaches no place of a bug is the same trial with that bug.
+//! `RETRIAL_PLANTED=NAME` enables one mutant. Each trial prints to stderr which mutants it has reached, including
+//! disabled ones. A trial that does not reach a mutant is identical with that mutant enabled.
 
 use std::{cell::RefCell, sync::LazyLock};
 
-/// The variable that names the bug.
+/// The environment variable that names the enabled mutant.
 pub const VARIABLE: &str = "RETRIAL_PLANTED";
-/// The start of the line that names a reached place.
+/// The prefix of the line that names a reached mutant.
 pub const REACHED: &str = "reached the place of ";
 
 static CHOSEN: LazyLock<String> = LazyLock::new(|| std::env::var(VARIABLE).unwrap_or_default());
@@ -17,7 +17,7 @@ thread_local! {
     static TOLD: RefCell<Vec<&'static str>> = const { RefCell::new(Vec::new()) };
 }
 
-/// True if this bug is on.
+/// Reports the mutant as reached, and returns true if it is enabled.
 pub fn strikes(name: &'static str) -> bool {
     TOLD.with_borrow_mut(|told| {
         if !told.contains(&name) {
@@ -28,7 +28,7 @@ pub fn strikes(name: &'static str) -> bool {
     *CHOSEN == name
 }
 
-/// Returns `wrong` if this bug is on, else `right`.
+/// Returns `wrong` if this mutant is enabled, and otherwise `right`.
 pub fn choose<T: PartialEq>(name: &'static str, right: T, wrong: T) -> T {
     if right != wrong && strikes(name) { wrong } else { right }
 }

@@ -1,46 +1,46 @@
-//! Writes the results as a table in Markdown, and compares them with those that were kept.
+//! Formats the results as a Markdown table, and compares them with the saved ones.
 
 use std::fmt;
 
 use crate::search::{Hit, Search};
 
-/// A bug fails the benchmark if a find takes so many times the trials that it took.
+/// A bug fails the benchmark if a finding takes more than this many times the saved number of trials.
 const HARDER: u64 = 5;
-/// Fewer trials for a find count as so many. A hunt needs as many to visit each campaign once, so below this the order of the
-/// campaigns decides.
+/// The lower bound for the saved number of trials. A hunt needs about this many to visit each campaign once, so smaller
+/// numbers only reflect the order of the campaigns.
 const FEW_TRIALS: u64 = 60;
 
-/// The head of the table.
+/// The header of the table.
 pub const HEAD: &str = "\
 | bug | first find: trials | CPU-seconds | trials for each find | checker | cause | steps | shrinking: CPU-seconds | place reached |
 |---|---|---|---|---|---|---|---|---|";
 
-/// The results for one bug or past behaviour.
+/// The results for one mutant or historical bug.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Row {
     pub name: String,
     pub search: Search,
-    /// The causes that tell its story truly; `None` for a past behaviour, whose scenario checks its cause.
+    /// The causes that count as a correct diagnosis; `None` for a historical bug, whose scenario checks its cause.
     pub causes: Option<Vec<String>>,
-    /// The steps of the first find's shrunk plan, and the CPU time for that.
+    /// The steps of the first finding's shrunk plan, and the CPU time for that.
     pub shrunk: Option<(u64, f64)>,
-    /// The share of seeds that reach its place.
+    /// The fraction of seeds that reach the mutant.
     pub reached: Option<f64>,
 }
 
-/// How well a find tells what is wrong.
+/// How well a finding identifies the bug.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Telling {
-    /// A true cause, or an invariant or assertion that names the component's mistake itself.
+    /// A correct cause, or an invariant or assertion that names the component's bug directly.
     Right,
     /// The symptom alone.
     NoCause,
-    /// A cause that is not the one.
+    /// An incorrect cause.
     Wrong,
 }
 
 impl Row {
-    /// Judges the first find; `None` if there is none.
+    /// Rates the first finding; `None` if there is none.
     pub fn telling(&self) -> Option<Telling> {
         let find = &self.search.hits.first()?.find;
         Some(match (&find.cause, &self.causes) {
@@ -51,12 +51,12 @@ impl Row {
         })
     }
 
-    /// No find counts as half a find.
+    /// No finding counts as half a finding.
     fn trials_for_each_find(&self) -> u64 {
         2 * self.search.trials / (2 * self.search.hits.len() as u64).max(1)
     }
 
-    /// Returns a sentence if the bug is several times harder to find than the kept table says, or has lost its cause.
+    /// Returns a message if the bug is several times harder to find than in the saved table, or is now misdiagnosed.
     pub fn has_become_harder(&self, kept: &str) -> Option<String> {
         let Some(row) = kept.lines().find(|line| line.starts_with(&format!("| {} |", self.name)))
         else {
@@ -103,7 +103,7 @@ impl fmt::Display for Row {
     }
 }
 
-/// Returns the rows as a table, below their sum.
+/// Returns a summary, followed by the rows as a table.
 pub fn section(rows: &[Row], what: &str) -> String {
     if rows.is_empty() {
         return String::new();

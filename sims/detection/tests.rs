@@ -1,4 +1,4 @@
-//! Tests the benchmark's parts, and that each bug still fits the code.
+//! Tests the parts of the benchmark, and that each mutant still applies to the code.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ fn bug(table: &str) -> Bug {
     Bug { name: "it".into(), ..bug }
 }
 
-/// After a change of the code, write the new code into the bug's `right`.
+/// When this fails after a change to the code, update the mutant's `right`.
 #[test]
 fn every_bug_fits_the_code() {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));

@@ -1,4 +1,4 @@
-//! Draws the producers and groups of a plan.
+//! Generates the producers and groups of a plan.
 
 use indexmap::IndexMap;
 use proptest::{collection::vec, prelude::*, sample::select};
@@ -16,7 +16,7 @@ pub(super) fn writer(topic: String, records: u64, every: u64, config: ConfigMap)
 }
 
 prop_compose! {
-    /// Draws a producer with one of these settings.
+    /// Generates a producer with one of these settings.
     pub(super) fn producer(topics: usize, settings: Vec<ConfigMap>)(
         topic in 0..topics,
         records in 1..=300u64,
@@ -33,7 +33,7 @@ prop_compose! {
     }
 }
 
-/// Returns loops that keep a guarantee, each with true if it needs auto-commit.
+/// Returns consumer loops that provide a delivery guarantee, and whether each needs auto-commit.
 fn loops() -> Vec<(Vec<LoopStep>, bool)> {
     use LoopStep::{Commit, CommitAsync, Poll, Process, ProcessThenCommitRecord};
     vec![

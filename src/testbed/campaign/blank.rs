@@ -1,4 +1,4 @@
-//! Builds a plan before its campaign fills it: a cluster without clients or faults.
+//! The empty plan that a campaign fills in: a cluster without clients or faults.
 
 use indexmap::IndexMap;
 use retrial_plan::{
@@ -11,7 +11,7 @@ use super::actors::up_to;
 /// Time limit of a trial: one that still runs then makes no progress.
 const LIMIT: Span = Span::from_millis(600_000);
 
-/// Load and faults end after `end_ms`; a packet takes one to `latency_ms`.
+/// Returns a plan whose load and faults end after `end_ms`, with a network latency of 1 to `latency_ms` milliseconds.
 pub(super) fn blank(title: &str, cluster: ClusterPlan, end_ms: u64, latency_ms: u64) -> Plan {
     let end = End::At(Span::from_millis(end_ms));
     Plan {
@@ -48,7 +48,7 @@ pub(super) fn topic(partitions: u32, replication_factor: u32) -> TopicPlan {
     TopicPlan { partitions, replication_factor, replicas: None, config: ConfigMap::new() }
 }
 
-/// Chooses a behaviour of another release.
+/// Sets a key of `[historical-bugs]`.
 pub(super) fn set(plan: &mut Plan, key: &str, value: &str) {
     plan.historical_bugs.set(key, value).expect("the list knows it");
 }

@@ -1,7 +1,7 @@
-//! Adds historical behaviours of Kafka to drawn trials, to count how often chance meets their anomalies.
+//! Enables historical bugs of Kafka in generated trials, to measure how often random faults trigger their anomalies.
 //!
-//! An entry has a campaign, a change that restores the old behaviour in its plans, and the guarantees that the anomaly
-//! breaks. Without the change, plans must keep every promise.
+//! An entry has a campaign, a change that restores the bug in its plans, and the guarantees that the anomaly violates.
+//! Without the change, the plans must meet all of their expectations.
 
 use proptest::{collection::vec, prelude::*};
 use retrial_checker::CoverageGoal::{self, *};
@@ -26,13 +26,13 @@ use super::{groups::GROUPS, queues::QUEUES, replication::REPLICATION, upkeep::UP
 #[derive(Clone, Copy)]
 #[allow(missing_docs)]
 pub struct Entry {
-    /// Its number in the catalogue, with a letter if a nemesis helps.
+    /// Its number in the catalogue, with a letter if a targeted nemesis is added.
     pub number: &'static str,
     pub name: &'static str,
     pub campaign: &'static Campaign,
-    /// Restores the old behaviour.
+    /// Restores the bug.
     pub past: fn(&mut Plan),
-    /// The anomaly breaks one of these guarantees.
+    /// The anomaly violates one of these guarantees.
     pub breaks: &'static [Guarantee],
 }
 
@@ -90,7 +90,7 @@ campaigns! {
         Setting::NewPartitions, None, &[BatchRetried, AppendRejected];
 }
 
-/// States that some trial with these faults must reach.
+/// Coverage goals that some trial with these faults must reach.
 const MOVES: &[CoverageGoal] = &[LeaderMoved, IsrShrunk, IsrGrown, BrokerFenced, ReplicaTruncated];
 const POWER: &[CoverageGoal] = &[LeaderMoved, IsrShrunk, IsrGrown, PowerLost, RecoveryLostRecords];
 const WIPED: &[CoverageGoal] = &[LeaderMoved, IsrGrown, DiskWiped];
@@ -153,7 +153,7 @@ macro_rules! entries {
     };
 }
 
-/// Returns the campaigns of a hunt that names none. The others add one pattern of faults to the plans of these.
+/// Returns the campaigns that a hunt runs by default. The others add one fault pattern to the plans of these.
 pub fn wide_campaigns() -> Vec<&'static Campaign> {
     let calmer = [
         &DELIVERY,
@@ -174,7 +174,7 @@ pub fn wide_campaigns() -> Vec<&'static Campaign> {
     [STORMS, &calmer].concat()
 }
 
-/// Returns every campaign: the wide ones, and then the others.
+/// Returns every campaign: the general ones, and then the others.
 pub fn campaigns() -> Vec<&'static Campaign> {
     let mut all = wide_campaigns();
     all.push(&BEYOND);
@@ -186,7 +186,7 @@ pub fn campaigns() -> Vec<&'static Campaign> {
     all
 }
 
-/// Returns every entry with a drawn campaign, in the catalogue's order.
+/// Returns every entry that has a campaign, in the catalogue's order.
 pub fn entries() -> Vec<Entry> {
     entries! {
         "1" "acks1-failover" CRASHES, LOST, |plan| of_producers(plan, &[("acks", "1"), ("enable.idempotence", "false")]);
@@ -253,19 +253,20 @@ fn before_4(plan: &mut Plan) {
     set(plan, "transaction-version", "1");
 }
 
-/// Restores a coordinator that aborts a transaction after its timeout and leaves the producer its epoch.
+/// Restores a coordinator that aborts a transaction after its timeout without bumping the producer epoch.
 fn unfenced(plan: &mut Plan) {
     before_4(plan);
     set(plan, "transaction-timeout-abort", "same-epoch");
 }
 
-/// Restores leaders that append a batch of a transaction without asking the coordinator whether it is open.
+/// Restores leaders that append a transactional batch without verifying with the coordinator that the transaction is
+/// open.
 fn unverified(plan: &mut Plan) {
     before_4(plan);
     set(plan, "transaction-verification", "off");
 }
 
-/// Also lets retention delete the records soon, because only then does a leader forget their producer.
+/// Also shortens retention, because a leader forgets a producer only once its records are deleted.
 fn forgotten(plan: &mut Plan) {
     unverified(plan);
     set(plan, "producer-state-retention", "with-records");
@@ -277,7 +278,7 @@ fn forgotten(plan: &mut Plan) {
     }
 }
 
-/// Also restores the truncation of that time, because only with it do fetches without an epoch show.
+/// Also restores the truncation protocol of that time, without which fetches that lack an epoch do no visible harm.
 fn zombie(plan: &mut Plan) {
     set(plan, "fetch-epoch-check", "off");
     set(plan, "truncation", "leader-epoch-kip279");

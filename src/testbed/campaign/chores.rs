@@ -1,4 +1,4 @@
-//! Draws the daily work of an operator: questions to the brokers, changes of settings, and deletions.
+//! Generates admin operations: describe requests, configuration changes and deletions.
 
 use indexmap::IndexMap;
 use proptest::{prelude::*, test_runner::TestRng};
@@ -11,7 +11,7 @@ use super::claims::except;
 use super::free_settings::{is_deleted, loses_records};
 use super::steps::at;
 
-/// The guarantees of a group that begins again at the start of its topics.
+/// The guarantees that still apply to a group that restarts from the beginning of its topics.
 const AFTER_A_REWIND: [Guarantee; 7] = [
     Guarantee::ProcessedAtLeastOnce,
     Guarantee::EffectAtLeastOnce,
@@ -22,7 +22,8 @@ const AFTER_A_REWIND: [Guarantee; 7] = [
     Guarantee::OneLockHolder,
 ];
 
-/// Adds chores to the plan. `chosen` has its topics as the campaign chose them.
+/// Adds admin operations to the plan. `chosen` has the topics as the campaign generated them, before swarm settings
+/// were added.
 pub(super) fn add(plan: &mut Plan, chosen: &IndexMap<String, TopicPlan>, rng: &mut TestRng) {
     let End::At(end) = plan.run.end else { return };
     let end = end.0.as_millis() as u64;
@@ -62,8 +63,8 @@ pub(super) fn add(plan: &mut Plan, chosen: &IndexMap<String, TopicPlan>, rng: &m
 
 /// Deletes the offsets before all faults, unless a setting may delay the connections between brokers.
 ///
-/// The deletion must be over before members return. As in Kafka, a late one takes the new state with it, and the leaders
-/// can never read one.
+/// The deletion must finish before the members return. As in Kafka, a late deletion also removes the new state, which
+/// the leaders can then never read.
 fn delete_share_offsets(plan: &mut Plan, group: String, end: u64, deletion: Action) {
     const FAULTS_FROM: u64 = 7_500;
     if plan.cluster.config.keys().any(|name| name.contains("connection")) {
@@ -81,9 +82,10 @@ fn delete_share_offsets(plan: &mut Plan, group: String, end: u64, deletion: Acti
     except(&mut plan.expectations, &claims, &[Exemption::LateShareStateDeletion]);
 }
 
-/// Takes from a topic the settings that were added to the `chosen` ones, and returns the action that sets them.
+/// Removes the settings that were added to the `chosen` ones from a topic, and returns the action that sets them at run
+/// time.
 fn late_settings(plan: &mut Plan, name: &str, chosen: &TopicPlan, replace: bool) -> Option<Action> {
-    // A topic that is made again has other claims. Checkers read `min.insync.replicas` from the plan.
+    // A recreated topic has different claims. The checker reads `min.insync.replicas` from the plan.
     let is_deleted = is_deleted(plan, name);
     let topic = &mut plan.topics[name];
     if is_deleted
@@ -93,7 +95,8 @@ fn late_settings(plan: &mut Plan, name: &str, chosen: &TopicPlan, replace: bool)
         return None;
     }
     let config = std::mem::replace(&mut topic.config, chosen.config.clone());
-    // As in Kafka, a follower never appends a fetch that is larger than a segment, which an older segment may give it.
+    // As in Kafka, a follower cannot append a fetch that is larger than a segment, and an older, larger segment could
+    // produce one.
     topic.config.extend(
         config
             .get_key_value("internal.segment.bytes")
@@ -102,7 +105,7 @@ fn late_settings(plan: &mut Plan, name: &str, chosen: &TopicPlan, replace: bool)
     Some(Action::AlterConfig { topic: name.into(), config, replace })
 }
 
-/// Stops a group for two seconds, in which the operator takes its offsets away.
+/// Stops a group for two seconds, during which the operator resets or deletes its offsets.
 fn rewind(plan: &mut Plan, group: String, millis: u64, action: Action) {
     let Some(planned) = plan.groups.get(&group) else { return };
     let is_latest = planned.config.get("auto.offset.reset").is_some_and(|it| it == "latest");
@@ -114,7 +117,7 @@ fn rewind(plan: &mut Plan, group: String, millis: u64, action: Action) {
         Expectation::Guarantee { guarantee, of, .. } if *of == group => {
             AFTER_A_REWIND.contains(guarantee)
         }
-        // It is also about the commits of groups.
+        // This guarantee also covers the commits of groups.
         Expectation::Guarantee { guarantee, .. } => *guarantee != Guarantee::OffsetsAgree,
         Expectation::Fact { .. } => true,
     });

@@ -1,4 +1,4 @@
-//! Derives claims from drawn settings: the guarantees that must hold on every seed.
+//! Derives claims from generated settings: the guarantees that must hold on every seed.
 
 use retrial_plan::{
     EffectKind, Exemption, Expectation, ExpectedVerdict, Guarantee, LoopStep, Plan, ProducerPlan,
@@ -29,7 +29,7 @@ pub(super) fn awaits_acks(producer: &ProducerPlan) -> bool {
     !has(producer, "acks", "0")
 }
 
-/// True if one send is at most one record, because retries are numbered or there are none.
+/// True if a send results in at most one record, because the producer is idempotent or never retries.
 pub(super) fn never_doubles(producer: &ProducerPlan) -> bool {
     !has(producer, "enable.idempotence", "false") || has(producer, "retries", "0")
 }
@@ -47,7 +47,7 @@ pub(super) fn writers<'a>(
     plan.producers.values().filter(move |producer| producer.topic == topic)
 }
 
-/// Returns the guarantees that the drawn settings promise to clients and topics, except for the `doomed` ones.
+/// Returns the guarantees that the generated settings provide to clients and topics, except for the topics in `doomed`.
 pub(super) fn claims(plan: &Plan, doomed: &[&str]) -> Vec<Expectation> {
     let mut claims = Vec::new();
     for topic in plan.topics.keys().filter(|topic| !doomed.contains(&topic.as_str())) {
@@ -77,7 +77,7 @@ pub(super) fn claims(plan: &Plan, doomed: &[&str]) -> Vec<Expectation> {
         } else {
             claims.push((Guarantee::ProcessedAtLeastOnce, name));
             claims.push((Guarantee::NoCommitPassesUnprocessed, name));
-            // An asynchronous commit that fails is not tried again, be it the last one.
+            // A failed asynchronous commit is not retried, even if it is the last one.
             if !group.app.steps.contains(&LoopStep::CommitAsync) {
                 claims.push((Guarantee::LagDrains, name));
             }
@@ -104,7 +104,7 @@ pub(super) fn keep_claims(plan: &mut Plan, is_kept: impl Fn(Guarantee) -> bool) 
         .retain(|it| matches!(it, Expectation::Guarantee { guarantee, .. } if is_kept(*guarantee)));
 }
 
-/// Lets the claims of these guarantees except violations that Kafka is known for.
+/// Adds exemptions for known Kafka behaviour to the claims of these guarantees.
 pub(super) fn except(claims: &mut [Expectation], guarantees: &[Guarantee], known: &[Exemption]) {
     for claim in claims {
         if let Expectation::Guarantee { guarantee, except, .. } = claim

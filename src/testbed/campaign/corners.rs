@@ -1,6 +1,7 @@
-//! Draws the plans of other campaigns with settings that lead into corners of the code.
+//! Generates the plans of other campaigns with settings that reach edge cases.
 //!
-//! Default settings never split a batch, never end a fetch inside of a transaction, and hardly roll a segment in a trial.
+//! With default settings a trial never splits a batch, never ends a fetch within a transaction, and hardly ever rolls a
+//! segment.
 
 use proptest::{collection::vec, prelude::*, sample::select};
 use retrial_checker::CoverageGoal::*;
@@ -35,7 +36,7 @@ pub const CROWDED_TRANSACTIONS: Campaign = Campaign {
     ],
 };
 
-/// The plans of `upkeep`, with brokers that crash.
+/// The plans of the `maintenance` campaign, with broker crashes.
 pub const UPKEEP_WITH_CRASHES: Campaign = Campaign {
     name: "maintenance-crashes",
     claim: "clients keep their guarantees, while topics are recreated and compacted during a broker outage",
@@ -116,7 +117,7 @@ impl Corners {
     }
 }
 
-/// Draws up to four crashes of brokers, with their restarts.
+/// Generates up to four crashes of brokers, with their restarts.
 fn crashes() -> impl Strategy<Value = Vec<Step>> {
     let one = (span(500..=12_000), node(BROKERS.to_vec()).prop_map(crash), span(1_000..=8_000));
     vec(one, 1..=4).prop_map(|crashes| {
@@ -141,7 +142,7 @@ fn upkeep_with_crashes() -> impl Strategy<Value = Plan> {
             producer.config.insert("enable.idempotence".into(), "true".into());
         }
         set(&mut plan, "first-sequence-on-empty-state", "zero");
-        // These are promised to clients that nothing disturbs.
+        // These hold only for clients that no fault affects.
         let calm =
             [Guarantee::WritesAccepted, Guarantee::ProcessedExactlyOnce, Guarantee::TopicOrder];
         keep_claims(&mut plan, |guarantee| !calm.contains(&guarantee));
@@ -161,10 +162,10 @@ fn unclean() -> impl Strategy<Value = Plan> {
             ("broker.session.timeout.ms", "2000"),
             ("broker.heartbeat.interval.ms", "300"),
         ]));
-        // Not for the topic of offsets: a group does not repeat commits that it has lost there.
+        // Not for `__consumer_offsets`: a group does not repeat commits that were lost there.
         let unclean = config(&[("unclean.leader.election.enable", "true")]);
         plan.topics[&topic_name(0)].config.extend(unclean);
-        // The leader goes on without its followers, and then crashes.
+        // The leader continues without its followers, and then crashes.
         let leader = NodeRef::Leader(first_partition());
         let links = link(NodeRef::Followers(first_partition()), leader.clone(), 0);
         let cut = Drawn::Once(Action::Hold { links, lasts: Some(alone) });
@@ -182,7 +183,7 @@ fn unclean() -> impl Strategy<Value = Plan> {
             Guarantee::LagDrains,
         ];
         keep_claims(&mut plan, |guarantee| kept.contains(&guarantee));
-        // The crash and a loss of power together may lose commits all the same.
+        // The crash combined with a power loss may still lose commits.
         if plan.steps.iter().any(|step| matches!(step.action, Action::PowerLoss { .. })) {
             except(
                 &mut plan.expectations,

@@ -1,7 +1,7 @@
-//! Tests that safe settings keep their promises, whatever happens to machines, network and disks.
+//! Tests that safe settings provide their delivery guarantees under machine, network and disk faults.
 //!
-//! This is the first campaign. Cluster, topics, loops, settings and faults are drawn; expectations follow from the
-//! settings by the rules in `claims.rs`.
+//! The cluster, topics, consumer loops, settings and faults are generated. The expectations follow from the settings by
+//! the rules in `claims.rs`.
 
 use proptest::{collection::vec, prelude::*};
 use retrial_checker::CoverageGoal;
@@ -84,12 +84,12 @@ fn assemble(
     }
     if small_segments {
         config.insert("log.segment.bytes".into(), "4096".into());
-        // A broker refuses a batch that is larger than a segment.
+        // A broker rejects a batch that is larger than a segment.
         for producer in &mut producers {
             producer.config.entry("batch.size".into()).or_insert("4096".into());
         }
     }
-    // Each topic gets its first records before most faults, so that its groups have something to be judged by.
+    // Each topic gets its first records before most faults, so that there is something to check for its groups.
     for topic in (0..topics.len()).map(topic_name) {
         if let Some(first) = producers.iter_mut().find(|producer| producer.topic == topic) {
             first.start = Start::default();

@@ -1,4 +1,4 @@
-//! Draws a plan from a seed.
+//! Defines a campaign, which generates a plan from a seed.
 
 use std::sync::Arc;
 
@@ -15,12 +15,12 @@ pub struct Campaign {
     pub name: &'static str,
     pub claim: &'static str,
     pub strategy: fn() -> BoxedStrategy<Plan>,
-    /// States that some trial of a sweep must reach; otherwise the claim was not tested.
+    /// Coverage goals that some trial of a sweep must reach; otherwise the claim was not tested.
     pub must_reach: &'static [CoverageGoal],
 }
 
 impl Campaign {
-    /// Returns the plan of a seed: the same on any machine. Every plan claims that the protocol is kept.
+    /// Returns the plan for a seed, which is the same on any machine. Every plan expects `protocol-conformance`.
     pub fn plan(&self, seed: u64) -> Arc<Plan> {
         let mut bytes = [0; 32];
         bytes[..8].copy_from_slice(&seed.to_le_bytes());

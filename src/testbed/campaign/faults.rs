@@ -1,4 +1,4 @@
-//! Draws faults. Some kinds are switched off in some plans, so that the others can show their effect alone.
+//! Generates faults. Each plan disables some kinds, so that they do not mask the effects of the others (swarm testing).
 
 use proptest::{collection::vec, prelude::*, strategy::Union};
 use retrial_plan::{Action, Link, Links, NodeRef, Span, Step};
@@ -18,7 +18,7 @@ pub(super) struct Kinds {
     pub stalls: bool,
 }
 
-/// Draws each kind for about half of the plans.
+/// Enables each kind in about half of the plans.
 pub(super) fn kinds() -> impl Strategy<Value = Kinds> {
     any::<[bool; 8]>().prop_map(|on| Kinds {
         broker_crashes: on[0],
@@ -50,7 +50,7 @@ impl Targets {
     }
 }
 
-/// Draws links between a client and a broker, one way or both, or all links of a machine.
+/// Generates links between a client and a broker, one way or both, or all links of a machine.
 fn links(targets: &Targets) -> impl Strategy<Value = Links> + Clone + use<> {
     let pair =
         (node(targets.clients()), node(targets.brokers.clone()), any::<bool>(), any::<bool>());
@@ -61,8 +61,8 @@ fn links(targets: &Targets) -> impl Strategy<Value = Links> + Clone + use<> {
     prop_oneof![4 => one, 1 => node(targets.all()).prop_map(Links::Of)]
 }
 
-/// Draws steps with faults of the allowed kinds before `until` milliseconds. Machines that crash restart after a while,
-/// or at the heal.
+/// Generates steps with faults of the allowed kinds before `until` milliseconds. Machines that crash restart after a
+/// while, or in the heal phase.
 pub(super) fn faults(kinds: Kinds, targets: &Targets, until: u64) -> BoxedStrategy<Vec<Step>> {
     let mut choices: Vec<BoxedStrategy<Drawn>> = Vec::new();
     if kinds.broker_crashes {
@@ -144,8 +144,8 @@ pub(super) fn delay((links, by, lasts): (Links, Span, Span)) -> Drawn {
     Drawn::Once(Action::Delay { links, by, lasts: Some(lasts) })
 }
 
-/// Draws a fault on links, with these weights: a reset, or a cut, a hold or a delay that ends. The two others are the
-/// longest delay and the longest time in milliseconds.
+/// Generates a network fault: a reset, or a temporary network partition, hold or delay, with `weights` in that order.
+/// `slowest` is the maximum delay and `longest` the maximum duration, in milliseconds.
 pub(super) fn on_links(
     links: impl Strategy<Value = Links> + Clone + 'static,
     weights: [u32; 4],

@@ -1,7 +1,8 @@
-//! The settings on which no claim depends, with the values that campaigns draw for them.
+//! The settings on which no claim depends, with the values that campaigns choose from.
 //!
-//! A row is one or more settings that are drawn together: `name=one|other`. The values are those that change something in
-//! a trial of half a minute, or the last that must not. A section says under which condition Kafka's promises still hold.
+//! A row is one or more settings that are chosen together: `name=one|other`. The values either change something in a
+//! trial of half a minute, or are the most extreme that must not. A section states the condition under which Kafka's
+//! guarantees still hold with its rows.
 
 use retrial_config::Side;
 use retrial_plan::{Action, AwaitSend, ClientLibrary, Expectation, Guarantee, Plan};
@@ -11,7 +12,7 @@ use super::claims::writers;
 /// Rows for one side, with their condition.
 pub(super) struct Section {
     pub side: Side,
-    /// True if the topic, producer or group of this name may have them. The name of the cluster is empty.
+    /// True if the rows may be applied to the topic, producer or group of this name. The cluster's name is empty.
     pub fits: fn(&Plan, &str) -> bool,
     pub rows: &'static [&'static str],
 }
@@ -41,7 +42,7 @@ pub(super) const SECTIONS: &[Section] = &[
         },
         rows: &["replica.fetch.min.bytes=300 replica.fetch.wait.max.ms=200"],
     },
-    // With version 2 a leader asks the coordinator in any case.
+    // With transaction version 2 a leader contacts the coordinator in any case.
     Section {
         side: Side::Broker,
         fits: |plan, _| plan.has_transactions() && has_last_transaction_version(plan),
@@ -70,7 +71,7 @@ pub(super) const SECTIONS: &[Section] = &[
     },
     // A client that loses its only broker starts over without metadata, and then a group's leader joins again.
     Section { side: Side::Broker, fits: |plan, _| plan.cluster.brokers >= 3, rows: IDLE },
-    // A clock that is minutes ahead lets offsets expire, and has records refused.
+    // A clock that is minutes ahead makes offsets expire and records be rejected.
     Section {
         side: Side::Broker,
         fits: |plan, _| has_true_clocks(plan),
@@ -219,7 +220,8 @@ const REPLICAS: &[&str] = &[
     "replica.socket.timeout.ms=1000|3000",
 ];
 
-/// Periodic tasks begin after `log.initial.task.delay.ms`. The times of retention delete nothing in a trial.
+/// Periodic tasks begin after `log.initial.task.delay.ms`. The retention times are too long to delete anything in a
+/// trial.
 const LOGS: &[&str] = &[
     "compression.type=uncompressed|gzip|snappy|lz4|zstd",
     "log.cleaner.dedupe.buffer.size=1048577 log.cleaner.io.buffer.load.factor=0.0002",
@@ -258,14 +260,14 @@ const OFFSETS: &[&str] = &[
 const TRANSACTIONS: &[&str] = &[
     "add.partitions.to.txn.retry.backoff.max.ms=0|1000",
     "add.partitions.to.txn.retry.backoff.ms=5|200",
-    // A log must know a producer for longer than its `delivery.timeout.ms` and its longest pause.
+    // A log must remember a producer for longer than its `delivery.timeout.ms` and its longest pause.
     "producer.id.expiration.ms=30000 producer.id.expiration.check.interval.ms=1000|600000",
     "transaction.max.timeout.ms=60000",
     "transaction.state.log.load.buffer.size=1|200",
     "transaction.state.log.min.isr=3",
     "transaction.state.log.replication.factor=2 transaction.state.log.min.isr=2",
     "transaction.state.log.segment.bytes=2048 log.cleaner.backoff.ms=1000",
-    // An id must outlast a rebalance, or a member that starts again loses it each time.
+    // A transactional id must outlast a rebalance, or a restarting member loses it every time.
     "transactional.id.expiration.ms=10000 transaction.remove.expired.transaction.cleanup.interval.ms=1000",
 ];
 

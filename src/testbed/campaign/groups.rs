@@ -1,8 +1,8 @@
-//! Draws groups whose members join, leave, die, pause and come back, while coordinators move and topics grow.
+//! Generates groups whose members join, leave, crash, pause and return, while coordinators move and topics grow.
 //!
-//! A group has any protocol, assignor and client library, and may be deployed from one protocol to the other. Some
-//! subscribe by a regular expression, which also matches a topic that appears among the faults. Each trial begins with one
-//! restart in a stable group, before all faults.
+//! A group uses any protocol, assignor and client library, and may be migrated from one protocol to the other. Some
+//! groups subscribe with a regular expression, which also matches a topic that is created during the faults. Each trial
+//! starts with one restart in a stable group, before all faults.
 
 use proptest::{collection::vec, prelude::*, sample::select};
 use retrial_checker::CoverageGoal::*;
@@ -43,16 +43,16 @@ const GROUP: &str = "billing";
 /// The topic that a step creates, and the regular expression that matches it and the first one.
 const NEW_TOPIC: &str = "orders-abroad";
 const PATTERN: &str = "orders(-.*)?";
-/// The restart in a stable group.
+/// The time of the restart in the stable group.
 const RESTART_MS: u64 = 7_000;
-/// The first and the last moment of a fault.
+/// The earliest and the latest time of a fault.
 const FAULTS_MS: (u64, u64) = (9_000, 20_000);
 /// The longest fault, which is longer than a session and than `max.poll.interval.ms`.
 const LONGEST_MS: u64 = 9_000;
 const LOAD_MS: u64 = 30_000;
 const LATENCY_MS: u64 = 4;
 
-/// The sessions of KIP-848, as short as those of the classic members.
+/// KIP-848 session settings, as short as those of the classic members.
 const SESSIONS: [(&str, &str); 2] = [
     ("group.consumer.session.timeout.ms", "6000"),
     ("group.consumer.heartbeat.interval.ms", "500"),
@@ -90,15 +90,16 @@ impl Protocol {
 struct Flavour {
     client: ClientLibrary,
     protocol: Protocol,
-    /// The protocol to which a rolling deployment takes the members.
+    /// The protocol to which a rolling deployment migrates the members.
     deployed: Option<Protocol>,
     is_static: bool,
     has_pattern: bool,
 }
 
 impl Flavour {
-    /// True for a classic group of static members. Its leader misses new partitions if it returns meanwhile: it skips the
-    /// assignment, and takes the metadata of now for that of the last one (`ConsumerCoordinator.onLeaderElected`).
+    /// True for a classic group of static members. Its leader misses partitions that were added while it restarted: it
+    /// skips the assignment, and records the current metadata as that of the last assignment
+    /// (`ConsumerCoordinator.onLeaderElected`).
     fn may_miss_partitions(self) -> bool {
         let mut protocols = self.deployed.into_iter().chain([self.protocol]);
         self.is_static && protocols.any(|protocol| matches!(protocol, Protocol::Classic(_)))
@@ -108,12 +109,13 @@ impl Flavour {
         !(self.may_miss_partitions() && matches!(fault, Drawn::Once(Action::AddPartitions { .. })))
     }
 
-    /// True if the group reads a topic that appears. kafkajs looks for topics only when it starts.
+    /// True if the group reads a topic that is created later. kafkajs looks for topics only when it starts.
     fn finds_topics(self) -> bool {
         self.has_pattern && self.client != ClientLibrary::Kafkajs && !self.may_miss_partitions()
     }
 
-    /// True if the coordinator may refuse a member for good: its instance id is taken, or its group is a classic one again.
+    /// True if the coordinator may reject a member with a fatal error: its instance id is taken, or its group has been
+    /// downgraded to the classic protocol.
     fn needs_supervisor(self) -> bool {
         self.deployed.is_some() || self.is_static && matches!(self.protocol, Protocol::Consumer(_))
     }
@@ -161,7 +163,7 @@ prop_compose! {
         ]));
         settings.extend(flavour.is_static.then(|| ("group.instance.id".into(), "pod-{i}".into())));
         let mut steps = vec![LoopStep::Poll, LoopStep::Process];
-        // Otherwise librdkafka's timer commits the record that is in hand.
+        // Otherwise librdkafka's timer commits the record that is being processed.
         if flavour.client == ClientLibrary::Librdkafka {
             settings.insert("enable.auto.offset.store".into(), "false".into());
             steps.push(LoopStep::StoreOffsets);
@@ -185,7 +187,7 @@ pub(super) fn plans() -> impl Strategy<Value = Plan> {
     plans_of(flavour())
 }
 
-/// Draws groups that keep the classic protocol. Each library is as likely as any other.
+/// Generates groups that keep the classic protocol. Each library is as likely as any other.
 pub(super) fn classic_plans() -> impl Strategy<Value = Plan> {
     let drawn = (select(ClientLibrary::ALL.to_vec()), any::<bool>(), any::<bool>());
     plans_of(drawn.prop_map(|(client, is_cooperative, is_static)| {
@@ -284,7 +286,7 @@ fn add_topic(plan: &mut Plan, at: Span) -> Action {
     Action::CreateTopic { topic: NEW_TOPIC.into(), partitions: 2, replication_factor: Some(3) }
 }
 
-/// Lets a group of dynamic members also subscribe to a topic that appears only at this time.
+/// Subscribes a group of dynamic members to an additional topic that is created only at `appears`.
 pub(super) fn await_topic(plan: &mut Plan, appears: Span) {
     let group = &mut plan.groups[GROUP];
     let is_static = group.config.contains_key("group.instance.id");
@@ -354,8 +356,8 @@ fn promises(plan: &Plan, flavour: Flavour, has_twin: bool) -> Vec<Expectation> {
     if flavour.is_static {
         promises.push(holds(Guarantee::StaticMembersKeepPartitions, GROUP));
     }
-    // A cooperative member reads on in a rebalance, and its commits fail then (`sendOffsetCommitRequest`). The loop
-    // commits again only with the next records, and there may be none.
+    // A cooperative member keeps reading during a rebalance, and its commits fail then (`sendOffsetCommitRequest`). The
+    // loop commits again only with the next records, and there may be none.
     let commits = plan.groups[GROUP].app.steps.contains(&LoopStep::Commit);
     if commits
         && flavour.protocol == Protocol::Classic("cooperative-sticky")
@@ -363,7 +365,7 @@ fn promises(plan: &Plan, flavour: Flavour, has_twin: bool) -> Vec<Expectation> {
     {
         promises.retain(|promise| *promise != holds(Guarantee::LagDrains, GROUP));
     }
-    // Twins get the same partitions in the same generation.
+    // Members with the same instance id get the same partitions in the same generation.
     promises.retain(|promise| !has_twin || *promise != holds(Guarantee::OneOwner, GROUP));
     let mut protocols = flavour.deployed.into_iter().chain([flavour.protocol]);
     let is_cooperative = protocols.any(|it| it == Protocol::Classic("cooperative-sticky"));
@@ -379,7 +381,7 @@ fn promises(plan: &Plan, flavour: Flavour, has_twin: bool) -> Vec<Expectation> {
     promises
 }
 
-/// Draws the plans of the campaign for transactions, with KIP-848 in all groups.
+/// Generates the plans of the `transactions` campaign, with KIP-848 in all groups.
 fn pipelines() -> impl Strategy<Value = Plan> {
     pipelines::plans().prop_map(|mut plan| {
         with_consumer_protocol(&mut plan);
@@ -387,7 +389,7 @@ fn pipelines() -> impl Strategy<Value = Plan> {
     })
 }
 
-/// Switches all groups to KIP-848 whose library has it.
+/// Switches every group to KIP-848 if its library supports it.
 pub(super) fn with_consumer_protocol(plan: &mut Plan) {
     plan.cluster.config.extend(config(&SESSIONS));
     let classic = Protocol::Classic("range").settings();

@@ -1,8 +1,9 @@
-//! Draws a storm: many short faults, one after the other, so that a cluster is always in the middle of a change.
+//! Generates the fault schedule of a stress campaign: many short faults in sequence, so that the cluster is always in
+//! transition.
 //!
-//! Faults at random times overlap, and then the cluster mostly stands still. Here each gust is nearly over when the next one
-//! begins, and all timeouts are short. So one trial has a dozen changes of leaders and coordinators under load. Half of the
-//! gusts wait for an event of their machine.
+//! Faults at independent random times overlap, and then the cluster is mostly unavailable. Here each fault pattern is
+//! nearly over when the next one starts, and all timeouts are short, so one trial has a dozen leader and coordinator
+//! changes under load. Half of the patterns are triggered by an event on their machine.
 
 use std::ops::RangeInclusive;
 
@@ -11,22 +12,23 @@ use retrial_plan::{Action, EventName, Link, Links, NodeRef, Plan, Span, Step, Tr
 
 use super::{actors::first_partition, nemeses::named};
 
-/// A pattern of faults.
+/// A short sequence of related faults.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Gust {
     /// A broker fails, and starts again soon.
     Failure,
     /// A broker fails while it replaces segments by a compacted one.
     FailureInCompaction,
-    /// A broker shuts down in order, and starts again soon.
+    /// A broker shuts down gracefully, and starts again soon.
     Restart,
-    /// A broker reaches no other broker, but its clients reach it. It may fail before the links are back.
+    /// A broker is isolated from the other brokers, but not from clients. It may fail before the network heals.
     Lonely,
-    /// The same, and it reaches no controller either, so that it is deposed without knowing it.
+    /// A broker is isolated from the other brokers and from the controllers, so that it is deposed without knowing it.
     Deposed,
-    /// A coordinator or a leader stays, and has no followers for so long that its writes fail. A client may stand still.
+    /// A coordinator or leader stays up, but has no followers for long enough that its writes fail. A client may be
+    /// paused.
     Starved,
-    /// A partition is on its way to other brokers, its old replicas shut down, and an operator cancels the move.
+    /// A partition is being reassigned, its old replicas shut down, and an operator cancels the reassignment.
     StrandedMove,
     /// The links between a broker and the others are slow.
     Lagging,
@@ -34,15 +36,16 @@ pub(super) enum Gust {
     Uninformed,
     /// Two brokers shut down one after the other, and the third may fail. They return in any order.
     Outage,
-    /// A broker's request for another ISR arrives when the broker has sent it again.
+    /// A broker's AlterPartition request arrives after the broker has retried it.
     LateIsrChange,
-    /// The markers of a transaction arrive when their coordinator has crashed, and its successor has sent them again.
+    /// The markers of a transaction arrive after their coordinator has crashed and its successor has resent them.
     MarkerOfTheDead,
-    /// The markers of a transaction arrive when their coordinator has sent them again.
+    /// The markers of a transaction arrive after their coordinator has resent them.
     LateMarker,
-    /// The first batch of a transaction arrives when its producer has aborted that and begun the next one.
+    /// The first batch of a transaction arrives after its producer has aborted the transaction and begun the next one.
     LateFirstBatch,
-    /// A coordinator's answer to a leader is slow, and the producer or its next process aborts the transaction meanwhile.
+    /// A coordinator's verification response to a leader is delayed, and meanwhile the producer or its next process
+    /// aborts the transaction.
     OvertakenVerification,
     /// Requests of a producer to a broker arrive just when a coordinator has decided on a transaction.
     HeldUntilDecision,
@@ -52,31 +55,31 @@ pub(super) enum Gust {
     CrashInSlowRebalance,
     /// The links of a client are slow.
     SlowClient,
-    /// Requests of a client to a broker arrive when the client has given them up.
+    /// A client's requests to a broker arrive after they have timed out.
     LateRequests,
-    /// A member's commit arrives when its group has rebalanced.
+    /// A member's commit arrives after its group has rebalanced.
     LateCommit,
     /// A member's handler fails on a record.
     HandlerFails,
-    /// A broker's answers to a client are lost with their connection.
+    /// A broker's responses to a client are lost with their connection.
     LostAnswers,
-    /// A client reaches no broker.
+    /// A client is isolated from all brokers.
     ClientCutOff,
-    /// A client stands still.
+    /// A client is paused.
     ClientPause,
-    /// Two members of a pipeline stand still, each with offsets in its open transaction.
+    /// Two members of a pipeline are paused, each with offsets in its open transaction.
     TwoPauses,
     /// A client crashes, and starts again.
     ClientCrash,
-    /// A controller loses its power, and is back at once.
+    /// A controller loses power, and restarts immediately.
     VoterFailure,
-    /// The active controller reaches no other voter, but the brokers reach it.
+    /// The active controller is isolated from the other voters, but not from the brokers.
     LonelyController,
-    /// The link between two voters loses everything.
+    /// There is a network partition between two voters.
     VotersApart,
 }
 
-/// The gusts that strike brokers.
+/// The patterns that target brokers.
 pub(super) const OF_BROKERS: &[Gust] = {
     use Gust::*;
     &[
@@ -95,37 +98,38 @@ pub(super) const OF_BROKERS: &[Gust] = {
     ]
 };
 
-/// The events of brokers at which a gust may begin, in any plan.
+/// The broker events that may trigger a pattern, in any plan.
 pub(super) const OF_REPLICAS: &[EventName] = {
     use EventName::*;
     &[Appended, Appended, Replicated, Leads, HighWatermarkMoved, IsrChangeRequested, Truncated]
 };
 
-/// The kinds of a storm's faults, and its time.
+/// The parameters of a fault schedule.
 pub(super) struct Storm {
-    /// Each gust is one of these.
+    /// The patterns to choose from.
     pub gusts: Vec<Gust>,
-    /// The events of a broker for which a gust may wait.
+    /// The broker events that may trigger a pattern.
     pub events: Vec<EventName>,
-    /// The events of a group's member for which a gust that strikes it may wait.
+    /// The member events that may trigger a pattern that targets the member.
     pub member_events: &'static [EventName],
-    /// The milliseconds in which gusts begin.
+    /// The interval in which patterns start, in milliseconds.
     pub during: RangeInclusive<u64>,
-    /// The clients that gusts may strike.
+    /// The clients that patterns may target.
     pub clients: Vec<String>,
-    /// False if no packet may arrive after its sender has given it up. Transactions of version 1 do not survive that.
+    /// False if no request may arrive after it has timed out. Transaction version 1 is not safe against such requests.
     pub has_late_packets: bool,
     /// False if the plan has crashes of its own.
     pub may_lose_power: bool,
 }
 
-/// The state while the steps of a storm are drawn.
+/// The state while the steps of a schedule are generated.
 struct Drawing<'a> {
     storm: &'a Storm,
     rng: &'a mut TestRng,
     brokers: Vec<String>,
     voters: Vec<String>,
-    /// The one broker that loses its power. Then none crashes: see the fault model of the campaign `replication`.
+    /// The only broker that may lose power. If there is one, no broker crashes: see the fault model of the
+    /// `replication` campaign.
     weak: Option<String>,
     steps: Vec<Step>,
     /// The trigger of the next step.
@@ -145,7 +149,7 @@ impl Storm {
             steps: std::mem::take(&mut plan.steps),
             next: Trigger::At(Span::default()),
         };
-        // A storm that lacks some kinds has more of the others.
+        // Omitting some patterns makes the others more frequent.
         let mut gusts = self.gusts.clone();
         let kept = one_of(&gusts, drawing.rng);
         let share = one_of(&[0.4, 0.7, 1.0], drawing.rng);
@@ -161,7 +165,7 @@ impl Storm {
     }
 }
 
-/// Draws one of the values.
+/// Picks one of the values at random.
 pub(super) fn one_of<T: Clone>(values: &[T], rng: &mut TestRng) -> T {
     values[rng.random_range(0..values.len())].clone()
 }
@@ -176,7 +180,7 @@ fn between(one: &NodeRef, others: &[String], both_ways: bool) -> Links {
 }
 
 impl Drawing<'_> {
-    /// Adds the steps of a gust, and returns the milliseconds that it takes.
+    /// Adds the steps of a pattern, and returns its duration in milliseconds.
     fn gust(&mut self, gust: Gust) -> u64 {
         let broker = one_of(&self.brokers, self.rng);
         match gust {
@@ -251,7 +255,7 @@ impl Drawing<'_> {
         }
     }
 
-    /// The brokers that shut down in order stay eligible, so that nothing is lost with the third (KIP-966).
+    /// The brokers that shut down gracefully stay eligible, so that nothing is lost with the third (KIP-966).
     fn outage(&mut self) -> u64 {
         let mut brokers = self.brokers.clone();
         brokers.sort_by_cached_key(|_| self.rng.random::<u32>());
@@ -271,7 +275,8 @@ impl Drawing<'_> {
         3_000
     }
 
-    /// Lets the next step wait until the coordinator of some producer has decided. Returns that coordinator.
+    /// Makes the next step wait until the coordinator of some producer has decided a transaction. Returns that
+    /// coordinator.
     fn at_decision(&mut self) -> NodeRef {
         let producer = one_of(&self.storm.clients, self.rng);
         self.at_event(EventName::TransactionEnding, &producer);
@@ -358,7 +363,7 @@ impl Drawing<'_> {
         500
     }
 
-    /// Followers that are cut off stay in the ISR of an idle partition. Those that shut down leave it at once.
+    /// Isolated followers stay in the ISR of an idle partition. Those that shut down leave it at once.
     fn starve(&mut self, broker: &str) -> u64 {
         let client = one_of(&self.storm.clients, self.rng);
         let lasts = self.rng.random_range(2_000..=3_500);
@@ -381,7 +386,7 @@ impl Drawing<'_> {
         lasts + 500
     }
 
-    /// The first three brokers have the partition. The last one is down, so that the move cannot end.
+    /// The partition is on the first three brokers. The fifth is down, so that the reassignment cannot finish.
     fn stranded_move(&mut self) -> u64 {
         let mut away = vec![self.brokers[4].clone()];
         let replicas = [&self.brokers[3..5], &[one_of(&self.brokers[..3], self.rng)]].concat();
@@ -402,7 +407,7 @@ impl Drawing<'_> {
         5_000
     }
 
-    /// Starts the brokers in any order.
+    /// Restarts the brokers in random order.
     fn restart_all(&mut self, mut brokers: Vec<String>) {
         brokers.sort_by_cached_key(|_| self.rng.random::<u32>());
         for broker in &brokers {
@@ -475,7 +480,7 @@ impl Drawing<'_> {
                 self.step(Action::Restart { node: named(&client) });
             }
         }
-        // The brokers are not concerned, so the next gust need not wait.
+        // The brokers are not affected, so the next pattern need not wait.
         lasts / 4
     }
 
@@ -514,7 +519,7 @@ impl Drawing<'_> {
         }
     }
 
-    /// Cuts the broker from the others. In half of the cases it fails just before that ends.
+    /// Isolates the broker from the machines in `from`. In half of the cases it fails just before the network heals.
     fn isolate(&mut self, broker: &str, from: Vec<String>, lasts: RangeInclusive<u64>) -> u64 {
         let lasts = self.rng.random_range(lasts);
         self.maybe_at_event(broker);
@@ -526,7 +531,7 @@ impl Drawing<'_> {
         lasts + self.fail(broker)
     }
 
-    /// Delays what the machine sends to brokers in the next moment, for longer than it waits for an answer.
+    /// Delays what the machine sends to brokers in the next moment, for longer than its request timeout.
     fn delay_briefly(&mut self, from: &NodeRef, more: u64) {
         let links = between(from, &self.brokers, false);
         let lasts = lasting(self.rng.random_range(20..=300));
@@ -535,7 +540,7 @@ impl Drawing<'_> {
 
     fn cut(&mut self, links: Links, millis: u64) {
         if !self.storm.has_late_packets {
-            // TCP would send the requests of a closed connection again when the links are back.
+            // Otherwise TCP would retransmit the requests of a closed connection when the network heals.
             self.step(Action::ForgetConnections { links: links.clone() });
         }
         if self.storm.has_late_packets && self.rng.random_bool(0.5) {
@@ -570,13 +575,13 @@ impl Drawing<'_> {
         }
     }
 
-    /// Lets the next step wait for the first such event of the machine.
+    /// Makes the next step wait for the first such event of the machine.
     fn at_event(&mut self, event: EventName, machine: &str) {
         self.step(Action::Note);
         self.next_event(event, Some(machine.to_owned()));
     }
 
-    /// Lets the next step wait for the first such event after the last step.
+    /// Makes the next step wait for the first such event after the last step.
     fn next_event(&mut self, event: EventName, of: Option<String>) {
         let after = self.next.after().map(str::to_owned);
         self.next = Trigger::When { event, of, record: None, count: 1, after };
@@ -590,7 +595,7 @@ impl Drawing<'_> {
         self.steps.push(Step { id: Some(id), trigger, action, say: None });
     }
 
-    /// Lets the next step follow so much later.
+    /// Delays the next step by `millis`.
     fn wait(&mut self, millis: u64) {
         if let Trigger::After { wait, .. } = &mut self.next {
             *wait = Span::from_millis(millis);

@@ -1,6 +1,6 @@
-//! Defines nemeses of transactions: a producer or a batch that comes back when its transaction has ended.
+//! Nemeses for transactions: a producer or a batch that reappears after its transaction has ended.
 //!
-//! They change drawn pipelines, because these meet the old bugs 30 to 35 of the catalogue too seldom.
+//! They modify generated pipelines, which on their own trigger historical bugs 30 to 35 too rarely.
 
 use proptest::prelude::*;
 use retrial_checker::CoverageGoal;
@@ -48,26 +48,26 @@ pub(super) const LATE_MEMBER: Campaign = Campaign {
     must_reach: &[CoverageGoal::Paused],
 };
 
-/// The one that comes back, and the reason why it is late.
+/// What arrives late, and why.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Late {
-    /// The producer stood still for longer than `transaction.timeout.ms`.
+    /// The producer was paused for longer than `transaction.timeout.ms`.
     Producer,
-    /// The producer stood still, another process took its place, and the log has none of its records left.
+    /// The producer was paused, another process replaced it, and none of its records remain in the log.
     Forgotten,
-    /// The producer gave up a batch that was on its way, and aborted the transaction.
+    /// A batch expired while it was in flight, and the producer aborted the transaction.
     Batch,
-    /// The producer asked again for the end of its transaction, and began the next one before the first request arrived.
+    /// The producer retried EndTxn, and began the next transaction before the first request arrived.
     End,
-    /// A member of the pipeline stood still with offsets in its transaction, and its partitions have another owner.
+    /// A member of the pipeline was paused with offsets in its transaction, and its partitions have another owner.
     Member,
 }
 
 /// The process that takes over the producer's transactional id.
 const SUCCESSOR: &str = "shop-again";
-/// The load lasts longer than this after the first acknowledgements.
+/// The length of a pause. The load continues for longer than this after the first acknowledgements.
 const STANDS_STILL: Span = Span::from_millis(9_000);
-/// The request that is sent again after this is on time.
+/// The length of a delay that affects one request, but not its retry.
 const ONE_REQUEST: Span = Span::from_millis(100);
 /// Both requests of a batch are sent before this has passed, see [`Late::change`].
 const BOTH_REQUESTS: Span = Span::from_millis(1_900);
@@ -88,8 +88,8 @@ impl Late {
             .boxed()
     }
 
-    /// Lets the nemesis begin after this many acknowledgements. They come one by one, so that the producer is in a
-    /// transaction then.
+    /// Starts the nemesis after `acked` acknowledgements. The producer awaits each send, so it is within a transaction
+    /// at that point.
     fn change(self, plan: &mut Plan, acked: u64, wait: Span) {
         let producer = plan.producers.get_mut(PRODUCER).expect("every pipeline has it");
         let app = ProducerApp { await_send: AwaitSend::Each, ..producer.app.clone() };

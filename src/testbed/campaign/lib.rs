@@ -1,8 +1,20 @@
-//! Turns a seed into a plan, and many plans into a test of a claim.
+//! Campaigns: each generates a plan from a seed, and tests a claim with many such plans.
 //!
-//! A campaign draws its plans from a proptest strategy.
-//! The drawn settings decide the claim: safe ones must hold on every seed. A campaign also names states that some trial
-//! must reach, and fails if none does.
+//! A campaign generates its plans with a proptest strategy. The generated settings determine the expectations: the
+//! guarantees of safe settings must hold on every seed. A campaign also names coverage goals that some trial must
+//! reach, and fails if none does.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | `draw` | the [`Campaign`] type |
+//! | `catalogue` | the list of all campaigns, and the historical bugs that they must find |
+//! | `delivery`, `replication`, `pipelines`, `groups`, `queues`, `upkeep` | one general campaign each |
+//! | `corners`, `snapshots` | other campaigns' plans, with settings that reach edge cases |
+//! | `storms`, `gusts` | the stress campaigns, and their fault patterns |
+//! | `small_clusters`, `members` | small, cheap plans for specific historical bugs |
+//! | `nemeses`, `late` | faults that are timed by events |
+//! | `swarm`, `free_settings`, `chores` | random settings and admin operations that are added to plans |
+//! | `blank`, `actors`, `seekers`, `faults`, `steps`, `claims` | building blocks: clusters, clients, faults and expectations |
 
 mod actors;
 mod blank;

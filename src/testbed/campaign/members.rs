@@ -1,4 +1,4 @@
-//! Draws small trials of one group, for the entries of the catalogue that need a certain kind of member.
+//! Generates small trials of one group, for the entries of the catalogue that need a certain kind of member.
 //!
 //! All have one topic and one producer. Each campaign changes the group, and has the faults that its entry needs.
 
@@ -29,14 +29,14 @@ const SAFE: &[Guarantee] = &[
     Guarantee::GroupSettles,
 ];
 
-/// Members of `cooperative-sticky` come and go, and some hear late from their coordinator.
+/// Members with `cooperative-sticky` join and leave, and some have a slow link to their coordinator.
 pub const COOPERATIVE_MEMBERS: Campaign = Campaign {
     name: "members-cooperative",
     claim: "each partition has one owner, while cooperative members join and leave",
     strategy: || {
         let mut plan = plan(20_000, 1, SAFE);
         let group = &mut plan.groups[GROUP];
-        // A cooperative member keeps its position when a rebalance refuses its commit. Only auto-commit tries again.
+        // A cooperative member keeps its position when a rebalance rejects its commit. Only auto-commit tries again.
         commit_automatically(group);
         group.config.insert("partition.assignment.strategy".into(), "cooperative-sticky".into());
         let late = (links_between(&["b1"], &MEMBERS), span(20..=500), span(1_000..=10_000));
@@ -45,7 +45,7 @@ pub const COOPERATIVE_MEMBERS: Campaign = Campaign {
     must_reach: &[],
 };
 
-/// Members die while their group begins, and are back soon.
+/// Members crash while their group forms, and restart soon.
 pub const DYING_MEMBERS: Campaign = Campaign {
     name: "members-dying",
     claim: "a group becomes stable although members crash while they join",
@@ -73,7 +73,7 @@ pub const BUSY_MEMBERS: Campaign = Campaign {
     must_reach: &[],
 };
 
-/// Programs of librdkafka store offsets when their work is done, which may be after a rebalance.
+/// librdkafka programs store offsets when their work is done, which may be after a rebalance.
 pub const STORING_MEMBERS: Campaign = Campaign {
     name: "members-storing",
     claim: "offsets that are stored after a rebalance do no harm",
@@ -109,8 +109,8 @@ pub const IDLE_MEMBERS: Campaign = Campaign {
     must_reach: &[],
 };
 
-/// An unclean election cuts logs, while members are slow. Each replica crashes once: after two such elections in turn
-/// KIP-320 may miss records too, also in Apache Kafka (`lost_in_place` in `checker/causes/never.rs`).
+/// An unclean election truncates logs while members are slow. Each replica crashes only once: after two successive
+/// unclean elections KIP-320 may miss records too, as in Apache Kafka (see `lost_in_place` in `retrial-diagnosis`).
 pub const TRUNCATED_MEMBERS: Campaign = Campaign {
     name: "members-truncated",
     claim: "a group skips no record that remains in the log after one unclean election",
@@ -178,7 +178,8 @@ fn commit_automatically(group: &mut GroupPlan) {
         .extend(config(&[("enable.auto.commit", "true"), ("auto.commit.interval.ms", "500")]));
 }
 
-/// Draws a member that is closed, and started again later. The first one stays, because the heal starts no closed member.
+/// Generates a graceful stop and later restart of a member. The first member is spared, because the heal phase does not
+/// restart closed members.
 fn restarted() -> impl Strategy<Value = Drawn> {
     node(MEMBERS[1..].into()).prop_map(|node: NodeRef| Drawn::Down(Action::Stop { node }))
 }

@@ -1,4 +1,5 @@
-//! Defines nemeses: faults that follow the event after which they hurt, because chance alone meets that too seldom.
+//! Nemeses that inject faults right after the event at which they do harm, because random timing hits those windows too
+//! rarely.
 
 use proptest::prelude::*;
 use retrial_plan::{Action, ElectionType, EventName, Link, Links, NodeRef, Span, Step, Trigger};
@@ -8,13 +9,13 @@ use super::{actors::first_partition, small_clusters::ORDERS, steps::span};
 /// A pattern of faults, by the event that it waits for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Nemesis {
-    /// A leader asks for another ISR. The answer is held, a follower is held off, and the ISR crashes.
+    /// A leader requests an ISR change. The response is held, so is the link to a follower, and the ISR crashes.
     IsrChangeAnswer,
-    /// The same, but the request is held while the follower loses its disk, and then leaders pause.
+    /// A leader's request to expand the ISR is held while the follower loses its disk, and then leaders pause.
     IsrChangeRequest,
-    /// A follower is severed from the controller while the leader changes back and forth.
+    /// A follower is isolated from the controller while the leader changes back and forth.
     DeafFollower,
-    /// A leader is elected. Its answers to followers are delayed, and it crashes.
+    /// A leader is elected. Its responses to followers are delayed, and it crashes.
     Elected,
     /// A follower loses power after it truncated its log, and later leads a broker that was away for long.
     Truncated,
@@ -89,11 +90,11 @@ const NOW: Span = Span::from_millis(0);
 const SOON: Span = Span::from_millis(20);
 const SOON_BACK: Span = Span::from_millis(800);
 const LATER: Span = Span::from_millis(3_000);
-/// Time at which a first controller has long been elected.
+/// A time by which the first controller has certainly been elected.
 const LED: Span = Span::from_millis(2_500);
-/// Time after which brokers know of a move.
+/// The time that brokers need to learn of a reassignment.
 const MOVED: Span = Span::from_millis(120);
-/// A longer delay than that of an answer on a healthy link.
+/// Longer than a response takes on a healthy link.
 const LAGS: Span = Span::from_millis(100);
 
 fn hold(links: Links, millis: u64) -> Action {
@@ -134,7 +135,7 @@ fn isr_change_answer((wait, _, count): (Span, Span, u64)) -> Vec<Step> {
     ]
 }
 
-/// Takes the victim out of the ISR, and severs it from the controller. Before its session ends, it catches up. While
+/// Takes the victim out of the ISR, and isolates it from the controller. Before its session ends, it catches up. While
 /// the leader's request to add it again is held, it returns with an empty disk and a new session.
 fn isr_change_request((at, hears, held, victim): (Span, Span, u64, usize)) -> Vec<Step> {
     let victim = ["b1", "b2", "b3"][victim];
@@ -192,7 +193,7 @@ fn elected((wait, lasts, count): (Span, Span, u64)) -> Vec<Step> {
 
 /// Elects three leaders in turn. The first crashes with records that only it has, and stays away. The third crashes
 /// with an epoch that only it has, truncates it when it is back, and then loses power. It leads next, and the first
-/// broker asks it where to truncate.
+/// broker fetches from it to find where to truncate.
 fn truncated((at, waits, first): (Span, (Span, Span, Span, Span), usize)) -> Vec<Step> {
     let (alone, writes, alone_2, cuts) = waits;
     let [one, two, three] = ORDERS[first];
@@ -228,7 +229,7 @@ fn sever(pairs: &[(&str, &str)]) -> Action {
     Action::NetworkPartition { links: links(pairs, true), lasts: None }
 }
 
-/// Severs the links from the first machines to the second ones alone.
+/// Creates a one-way network partition from the first to the second machine of each pair.
 fn mute(pairs: &[(&str, &str)]) -> Action {
     Action::NetworkPartition { links: links(pairs, false), lasts: None }
 }
@@ -242,8 +243,8 @@ fn controller_elected(after: &str) -> Trigger {
     Trigger::When { event, of: None, record: None, count: 1, after: Some(id(after)) }
 }
 
-/// Severs links so that one controller at a time can be elected. First it is `a`, whose new topic only `b` copies. Then
-/// it is `c` with the votes of `d` and `e`, `a` with the same, and `c` with those of `b` and `e`.
+/// Partitions the network so that one controller at a time can be elected. First it is `a`, whose new topic only `b`
+/// copies. Then it is `c` with the votes of `d` and `e`, `a` with the same, and `c` with those of `b` and `e`.
 fn figure_8((first, waits): (usize, (Span, Span, Span, Span))) -> Vec<Step> {
     let names: Vec<_> = (0..5).map(|at| format!("c{}", (first + at) % 5 + 1)).collect();
     let [a, b, c, d, e] = [0, 1, 2, 3, 4].map(|at| names[at].as_str());

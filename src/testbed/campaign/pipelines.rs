@@ -1,11 +1,11 @@
-//! Tests that transactions keep their promises, whatever fails between two of their calls.
+//! Tests the guarantees of transactions under faults between any two of their calls.
 //!
 //! A producer writes transactions to `orders` and aborts some. The members of a group read them, write a record to
 //! `payments` for each, and commit their offsets in the same transaction. Another group reads the result.
 //!
-//! Programs die between any two calls of a transaction, and start again. They pause for longer than their sessions and
-//! transactions. Leaders and coordinators crash or move, links fail, and one broker may lose its power. Both protocols
-//! of transactions are drawn.
+//! Programs crash between any two calls of a transaction, and restart. They pause for longer than their session and
+//! transaction timeouts. Leaders and coordinators crash or move, links fail, and one broker may lose power. Plans use
+//! both transaction versions.
 
 use proptest::{collection::vec, prelude::*, sample::select, strategy::Union};
 use retrial_checker::CoverageGoal;
@@ -24,7 +24,7 @@ use super::steps::{Drawn, link, node, span, steps};
 use super::swarm::varied;
 use super::{claims::holds, draw::Campaign};
 
-/// A transactional producer, a pipeline behind it, and a group that reads its output.
+/// A transactional producer, a pipeline that reads its records, and a group that reads its output.
 pub const TRANSACTIONS: Campaign = Campaign {
     name: "transactions",
     claim: "transactions are atomic, isolated and ordered, and a pipeline has each effect exactly once, under mixed faults",
@@ -102,7 +102,7 @@ prop_compose! {
     }
 }
 
-/// Draws the settings of a producer with this `transactional.id`.
+/// Generates the settings of a producer with this `transactional.id`.
 fn transactional(id: &'static str) -> impl Strategy<Value = ConfigMap> {
     select(vec!["1500", "5000", "60000"]).prop_map(move |timeout| {
         config(&[
@@ -223,7 +223,7 @@ fn programs(plan: &Plan) -> Vec<String> {
     [PRODUCER.to_owned()].into_iter().chain(members).collect()
 }
 
-/// Draws programs that die right after one of their calls or answers, and start again after a while.
+/// Generates crashes of programs right after one of their calls or responses, each with a later restart.
 fn deaths(programs: &[String]) -> BoxedStrategy<Vec<Step>> {
     let calls = vec![
         EventName::Polled,
@@ -262,7 +262,7 @@ fn deaths(programs: &[String]) -> BoxedStrategy<Vec<Step>> {
     steps.boxed()
 }
 
-/// Draws the leader of a partition, or the coordinator of a group or of transactions.
+/// Picks the leader of a partition, or the coordinator of a group or of transactions.
 fn server(programs: &[String]) -> impl Strategy<Value = NodeRef> + Clone + use<> {
     let coordinators = [PIPELINE.to_owned()].into_iter().chain(programs.iter().cloned());
     let mut roles: Vec<_> = coordinators.map(NodeRef::Coordinator).collect();
@@ -300,7 +300,7 @@ fn faults(kinds: Kinds, programs: &[String]) -> BoxedStrategy<Vec<Step>> {
     vec((span(500..=LOAD_MS), Union::new(choices), span(50..=5_000)), 0..=7).prop_map(steps).boxed()
 }
 
-/// Draws a link between a program and a broker that it needs, or between two such brokers.
+/// Picks a link between a program and a broker that it needs, or between two such brokers.
 fn links(
     clients: impl Strategy<Value = NodeRef> + Clone + 'static,
     server: impl Strategy<Value = NodeRef> + Clone + 'static,
@@ -311,7 +311,7 @@ fn links(
     ends.prop_map(|(from, to, way)| link(from, to, way))
 }
 
-/// Draws another preferred leader for a partition, and its election.
+/// Generates another preferred leader for a partition, and its election.
 fn moves() -> impl Strategy<Value = Drawn> + Clone {
     (0..2usize, select(&super::small_clusters::ORDERS[..])).prop_map(|(topic, order)| {
         Drawn::moved(TopicPartition::new(topic_name(topic).as_str(), 0), order)

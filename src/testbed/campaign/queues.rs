@@ -1,4 +1,4 @@
-//! Tests that share groups keep the promises of a queue, whatever happens to members, leaders and coordinators.
+//! Tests the guarantees of share groups under faults of members, leaders and coordinators.
 
 use proptest::{collection::vec, prelude::*, sample::select};
 use retrial_checker::CoverageGoal;
@@ -40,7 +40,7 @@ prop_compose! {
             topics: vec![topic_name(0)],
             members: (1..=members).map(|member| member.to_string()).collect(),
             start: Start::At(start),
-            // No record is given up, because faults end fewer deliveries than the limit allows.
+            // No record is archived, because faults end fewer deliveries than the limit allows.
             share: Some(config(&[
                 ("share.auto.offset.reset", "earliest"),
                 ("share.delivery.count.limit", "10"),
@@ -78,7 +78,7 @@ pub(super) fn plans() -> impl Strategy<Value = Plan> {
                 members: plan.groups[0].members.clone(),
                 producers: plan.producers.keys().cloned().collect(),
             };
-            // Several power losses at once may take acknowledged records.
+            // Several power losses at once may lose acknowledged records.
             let steps = faults(Kinds { power_losses: false, ..kinds }, &targets, LOAD_MS);
             (Just(plan), steps).prop_map(|(plan, steps)| Plan { steps, ..plan })
         },

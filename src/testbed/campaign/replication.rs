@@ -1,8 +1,8 @@
-//! Tests that a cluster keeps acknowledged records while its machines come and go. This is the second campaign.
+//! Tests that a cluster keeps acknowledged records while its machines fail and restart.
 //!
-//! Partitions have three replicas on three to five brokers, with one or three controllers, combined or apart. Machines
-//! crash, lose power, pause for longer than their sessions, lose links, have slow or full disks, or shut down in order.
-//! Operators move partitions, ask for elections, add partitions and delete a topic, all under load.
+//! Partitions have three replicas on three to five brokers, with one or three controllers, combined or dedicated.
+//! Machines crash, lose power, pause for longer than their sessions, lose links, have slow or full disks, or shut down
+//! gracefully. Operators move partitions, request elections, add partitions and delete a topic, all under load.
 //!
 //! The fault model is that of eligible leader replicas (KIP-966). One machine of a plan may lose its power repeatedly.
 //! Alternatively, one broker that is not a voter may return from a clean shutdown with an empty disk. In such plans two
@@ -18,7 +18,7 @@
 //!   records.
 //!
 //! A log accepts an unknown producer's batch only with sequence 0. Kafka accepts any, which leaves a gap if two batches
-//! are in flight to a new partition and the first is refused (entry 28).
+//! are in flight to a new partition and the first is rejected (entry 28).
 
 use proptest::{collection::vec, prelude::*, sample::select, strategy::Union};
 use retrial_checker::CoverageGoal;
@@ -75,7 +75,7 @@ const DOOMED: &str = "doomed";
 #[derive(Clone, Copy, Debug)]
 struct Kinds {
     crashes: bool,
-    /// Shutdowns in order.
+    /// Graceful shutdowns.
     stops: bool,
     /// Losses of power, or of a disk.
     losses: bool,
@@ -135,7 +135,7 @@ pub(super) fn plans() -> impl Strategy<Value = Plan> {
     })
 }
 
-/// Lets members look for new partitions every five seconds if steps add some. The default is five minutes.
+/// Makes members refresh their metadata every five seconds if steps add partitions. The default is five minutes.
 fn finds_new_partitions(mut plan: Plan) -> Plan {
     if plan.steps.iter().any(|step| matches!(step.action, Action::AddPartitions { .. })) {
         for group in plan.groups.values_mut() {
@@ -192,7 +192,7 @@ fn machines(plan: &Plan) -> Vec<String> {
     machines
 }
 
-/// Draws faults of the allowed kinds. Machines that are down start again after a while, or at the heal.
+/// Generates faults of the allowed kinds. Machines that are down start again after a while, or in the heal phase.
 fn faults(shape: &Shape, plan: &Plan) -> BoxedStrategy<Vec<Step>> {
     let machines = machines(plan);
     let mut choices: Vec<BoxedStrategy<Drawn>> = Vec::new();
@@ -246,7 +246,7 @@ fn faults(shape: &Shape, plan: &Plan) -> BoxedStrategy<Vec<Step>> {
 
 type Fault = (Span, Drawn, Span);
 
-/// Draws up to three power losses of one machine.
+/// Generates up to three power losses of one machine.
 fn power_losses(machines: &[String]) -> impl Strategy<Value = Vec<Fault>> + use<> {
     let times = vec((span(0..=LOAD_MS), span(50..=12_000)), 1..=3);
     (node(machines.to_vec()), times).prop_map(|(node, times)| {
@@ -254,7 +254,7 @@ fn power_losses(machines: &[String]) -> impl Strategy<Value = Vec<Fault>> + use<
     })
 }
 
-/// Draws up to two losses of one broker's disk. The broker has handed its leaderships over by then.
+/// Generates up to two losses of one broker's disk. The broker has handed its leaderships over by then.
 fn wipes(brokers: u32) -> impl Strategy<Value = Vec<Fault>> {
     let times = vec((span(0..=LOAD_MS), span(4_000..=12_000), span(50..=12_000)), 1..=2);
     (node((1..=brokers).map(|id| format!("b{id}")).collect()), times).prop_map(|(node, times)| {
@@ -269,7 +269,7 @@ fn stop(node: NodeRef) -> Drawn {
     Drawn::away(Action::Stop { node: node.clone() }, node)
 }
 
-/// Draws a rolling restart for every other plan: each machine in turn stops and starts again.
+/// Generates a rolling restart for every other plan: each machine in turn stops and starts again.
 fn rolling_restart(machines: &[String]) -> impl Strategy<Value = Vec<Fault>> + use<> {
     let machines = machines.to_vec();
     (any::<bool>(), 500..=8_000u64, 50..=6_000u64).prop_map(move |(rolls, every, away)| {
@@ -285,7 +285,7 @@ fn rolling_restart(machines: &[String]) -> impl Strategy<Value = Vec<Fault>> + u
     })
 }
 
-/// Draws a fault between two machines, one way or both, or on all links of one.
+/// Generates a fault between two machines, one way or both, or on all links of one.
 fn network(machines: &[String]) -> impl Strategy<Value = Drawn> + use<> {
     let pair = Just(machines.to_vec())
         .prop_shuffle()

@@ -1,7 +1,7 @@
-//! Draws a reader that jumps about in its log, as a dashboard or an operator's tool does.
+//! Generates a reader that seeks around in its log, as a dashboard or an admin tool does.
 //!
-//! Only such a consumer is ahead of the follower from which it reads, or begins in the middle of a batch or a transaction
-//! again and again. It is promised nothing but the right records at each position, which `protocol-conformance` judges.
+//! Only such a consumer gets ahead of the follower from which it reads, or repeatedly starts in the middle of a batch
+//! or a transaction. Its only guarantee is the right records at each position, which `protocol-conformance` checks.
 
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_plan::{Action, App, LoopStep, OnError, Plan, ReaderPlan, SeekTo, Span};

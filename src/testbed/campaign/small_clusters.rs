@@ -1,10 +1,10 @@
-//! Draws small clusters under dense faults, so that a trial costs little and often meets rare windows.
+//! Generates small clusters under dense faults, so that a trial costs little and often hits rare windows.
 //!
 //! Batches are small, and followers fetch little at a time. Faults are within Kafka's fault model, except for `Beyond`:
 //! - Any broker may crash at any time, also all of them; the page cache survives.
 //! - Brokers lose power at most once in a trial, and do not crash in that trial. So fewer replicas lose records than
 //!   `min.insync.replicas`, or each record is synced.
-//! - Controllers sync before they acknowledge, so they may lose power as often as drawn.
+//! - Controllers sync before they acknowledge, so they may lose power any number of times.
 
 use proptest::{collection::vec, prelude::*, sample::select};
 use retrial_plan::{
@@ -18,7 +18,7 @@ use super::claims::{awaits_acks, holds, keeps_order, never_doubles};
 use super::faults::{delay, hold, pause, reset, sever};
 use super::steps::{Drawn, links_between, node, span, step, steps};
 
-/// The faults of a drawn trial.
+/// The faults of a generated trial.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Setting {
     /// Brokers crash, links fail, leaders move.
@@ -94,7 +94,7 @@ const HASTY: [(&str, &str); 3] = [
     ("controller.quorum.election.backoff.max.ms", "200"),
 ];
 
-/// Settings with which a start reads little of a log again, and other replicas do not make up for lost records.
+/// Settings with which recovery rereads little of a log, and other replicas do not make up for lost records.
 const SYNCED: [(&str, &str); 5] = [
     ("min.insync.replicas", "1"),
     ("log.flush.interval.messages", "1"),
@@ -155,7 +155,8 @@ fn producer(setting: Setting) -> BoxedStrategy<ProducerPlan> {
             vec![config(&[("batch.size", "0"), ("metadata.max.age.ms", "300")])]
         }
         // With acks=0 a record may be on its leader alone when that stops. An idempotent producer has one request in
-        // flight, because a start knows few of its batches: see scenario 24-retry-duplicates-after-a-restart.
+        // flight, because a restarted broker recovers few of its batches: see scenario
+        // 24-retry-duplicates-after-a-restart.
         Setting::Synced => {
             let unheard = [("batch.size", "0"), ("enable.idempotence", "false"), ("acks", "0")];
             let one = [("batch.size", "0"), ("max.in.flight.requests.per.connection", "1")];
@@ -237,7 +238,7 @@ fn victim() -> impl Strategy<Value = NodeRef> + Clone {
     prop_oneof![1 => node(BROKERS.to_vec()), 2 => Just(NodeRef::Leader(first_partition()))]
 }
 
-/// Draws failing links, pauses of brokers, and changes of the leader.
+/// Generates failing links, pauses of brokers, and changes of the leader.
 fn on_links() -> BoxedStrategy<Drawn> {
     let lasts = span(100..=3_000);
     prop_oneof![
@@ -252,7 +253,7 @@ fn on_links() -> BoxedStrategy<Drawn> {
     .boxed()
 }
 
-/// Draws another preferred leader, and its election.
+/// Generates another preferred leader, and its election.
 fn moves() -> impl Strategy<Value = Drawn> + Clone {
     let orders = [&ORDERS[..], &[["b2", "b1", "b3"]]].concat();
     select(orders).prop_map(|order| Drawn::moved(first_partition(), order))
@@ -286,7 +287,7 @@ fn on_clients() -> BoxedStrategy<Drawn> {
     .boxed()
 }
 
-/// Draws new partitions whose leader may know later than a producer that it leads.
+/// Generates new partitions whose leader may learn of them later than a producer does.
 fn on_new_partitions() -> BoxedStrategy<Drawn> {
     let late = links_between(&["c1"], &BROKERS);
     let lasts = span(100..=2_500);
@@ -319,8 +320,8 @@ fn agreement() -> Vec<Expectation> {
 }
 
 /// Returns the guarantees of safe settings: no acknowledged record is lost, replicas and controllers agree, and one
-/// send is one record, in order. Healing is not claimed, because a partition may rightly stay without a leader if all
-/// its brokers went down uncleanly.
+/// send is one record, in order. Healing is not claimed, because a partition may legitimately stay without a leader if
+/// all its brokers went down uncleanly.
 fn claims(plan: &Plan) -> Vec<Expectation> {
     let mut claims = agreement();
     if plan.producers.values().any(awaits_acks) {

@@ -1,6 +1,7 @@
-//! Draws nodes that return after the metadata log has lost its beginning, and so need a snapshot.
+//! Generates nodes that return after the start of the metadata log has been deleted, and so need a snapshot.
 //!
-//! A node cleans its metadata log for the first time after a minute. So the load and faults of `quorum` begin late here.
+//! A node first cleans its metadata log after a minute, so the load and faults of the `quorum` campaign are postponed
+//! here.
 
 use proptest::{prelude::*, sample::select};
 use retrial_checker::CoverageGoal::{ControllerMoved, PowerLost};
@@ -51,7 +52,7 @@ fn postpone(plan: &mut Plan) {
         }
     }
     for producer in plan.producers.values_mut() {
-        // A leader may be away for all of its records, so it must not give them up at the first error.
+        // A leader may be down while all of the records are sent, so the producer must keep retrying.
         producer.config = config(&[("batch.size", "0")]);
         if let Start::At(at) = &mut producer.start {
             at.0 += LATER.0;

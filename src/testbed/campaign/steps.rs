@@ -1,4 +1,4 @@
-//! Turns drawn faults and actions into the steps of a plan.
+//! Turns generated faults and actions into the steps of a plan.
 
 use std::{fmt::Debug, ops::RangeInclusive};
 
@@ -6,16 +6,16 @@ use proptest::{prelude::*, sample::select};
 use retrial_plan::{Action, ElectionType, Link, Links, NodeRef, Span, Step, Trigger};
 use retrial_types::TopicPartition;
 
-/// An action at a drawn time, perhaps with a second one some time later.
+/// An action at a random time, optionally followed by a second one.
 #[derive(Clone, Debug)]
 pub(super) enum Drawn {
     /// The action alone.
     Once(Action),
-    /// The wait is drawn with the time, unless it is given here.
+    /// The wait is random, unless it is given here.
     Twice { first: Action, wait: Option<Span>, second: Action },
     /// The action stops machines, which start again later.
     Down(Action),
-    /// The machine shuts down in order, and returns with an empty disk. It is `down` before the disk is wiped.
+    /// The machine shuts down gracefully, and returns with an empty disk. It is `down` before the disk is wiped.
     Wiped { node: NodeRef, down: Span },
 }
 
@@ -55,7 +55,7 @@ pub(super) fn span(millis: RangeInclusive<u64>) -> impl Strategy<Value = Span> +
     millis.prop_map(Span::from_millis)
 }
 
-/// Draws the link from one machine to another, or both ways between them.
+/// Picks the link from one machine to another, or both ways between them.
 pub(super) fn links_between(
     from: &'static [&'static str],
     to: &'static [&'static str],
@@ -67,13 +67,13 @@ pub(super) fn links_between(
     })
 }
 
-/// Returns the link between two machines: with `way` 0 both ways, with 1 the way back, and with 2 the way there.
+/// Returns the link between two machines: both directions if `way` is 0, only the reverse if 1, and only forward if 2.
 pub(super) fn link(from: NodeRef, to: NodeRef, way: u8) -> Links {
     let (from, to) = if way == 1 { (to, from) } else { (from, to) };
     Links::Some(vec![Link { from, to, both_ways: way == 0 }])
 }
 
-/// Returns the steps of everything drawn: each at its time, and its second action after its wait.
+/// Returns the steps of the generated actions: each at its time, and its second action after its wait.
 pub(super) fn steps(drawn: Vec<(Span, Drawn, Span)>) -> Vec<Step> {
     let mut steps = Vec::new();
     for (index, (at, drawn, wait)) in drawn.into_iter().enumerate() {
@@ -82,7 +82,7 @@ pub(super) fn steps(drawn: Vec<(Span, Drawn, Span)>) -> Vec<Step> {
     steps
 }
 
-/// Returns the steps of one drawn action, with ids that begin with `name`.
+/// Returns the steps of one generated action, with ids that begin with `name`.
 pub(super) fn step(name: String, at: Span, drawn: Drawn, wait: Span) -> Vec<Step> {
     let (first, then) = match drawn {
         Drawn::Once(action) => (action, vec![]),

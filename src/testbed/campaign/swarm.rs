@@ -1,6 +1,6 @@
-//! Adds to a drawn plan some settings on which no claim depends, and some chores of an operator (swarm testing).
+//! Adds random settings on which no claim depends, and some admin operations, to a generated plan (swarm testing).
 //!
-//! Plans get none, a few or many of them. The settings that a campaign has chosen stay.
+//! A plan gets none, a few or many of them. Settings that the campaign has chosen are kept.
 
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_config::{BrokerConfig, ConfigError, Settings, Side};
@@ -13,7 +13,7 @@ use super::{
     gusts::one_of,
 };
 
-/// The chance of each row, of which a plan has one.
+/// The probability of adding each row. Each plan picks one of these values.
 const CHANCES: [f64; 5] = [0.0, 0.0, 0.05, 0.15, 0.4];
 
 /// Returns the same plans, each with its own additions.
@@ -29,7 +29,7 @@ pub(super) fn varied(plans: impl Strategy<Value = Plan> + 'static) -> BoxedStrat
         shorten_waits(&mut plan);
         add_racks(&mut plan);
         if chance > 0.0 {
-            // Kafka's default leaves a gap if a producer's first batch is refused, which is likely now (entry 28).
+            // Kafka's default leaves a gap if a producer's first batch is rejected, which is likely now (entry 28).
             set(&mut plan, "first-sequence-on-empty-state", "zero");
             chores::add(&mut plan, &topics, &mut rng);
         }
@@ -38,15 +38,15 @@ pub(super) fn varied(plans: impl Strategy<Value = Plan> + 'static) -> BoxedStrat
     varied.boxed()
 }
 
-/// True if a claim has nothing to judge after a slow start of the cluster: a static member restarts before its group is
-/// stable, or all producers have given up their few records.
+/// True if a slow cluster start would leave a claim with nothing to check: a static member would restart before its
+/// group is stable, or all of the producers' few records would expire.
 fn needs_quick_start(plan: &Plan) -> bool {
     let mut producers = plan.producers.values();
     is_claimed(plan, Guarantee::StaticMembersKeepPartitions)
         || producers.all(|it| it.records < 40 && it.config.contains_key("delivery.timeout.ms"))
 }
 
-/// Draws the values of a row.
+/// Picks the values of a row.
 pub(super) fn values_of(row: &str, rng: &mut TestRng) -> ConfigMap {
     let settings = row.split(' ').map(|setting| {
         let (name, values) = setting.split_once('=').expect("a row has `name=values`");
@@ -70,7 +70,7 @@ fn add_settings(plan: &mut Plan, chance: f64, rng: &mut TestRng) {
     }
 }
 
-/// Adds those of the settings that are not set yet, unless Kafka or the client's library refuses them.
+/// Adds those of the settings that are not set yet, unless Kafka or the client's library rejects them.
 fn add(plan: &mut Plan, side: Side, name: &str, settings: ConfigMap) {
     let config = config_of(plan, side, name);
     let before = config.len();
@@ -82,7 +82,8 @@ fn add(plan: &mut Plan, side: Side, name: &str, settings: ConfigMap) {
     }
 }
 
-/// Returns the names of all that have settings of this side. A group stands for the producers of its members, too.
+/// Returns the names of everything that has settings of this side. A group's name also covers the producers of its
+/// members.
 fn names(plan: &Plan, side: Side) -> Vec<String> {
     let groups = plan.groups.iter().filter(|(_, group)| match side {
         Side::Broker | Side::Topic => false,

@@ -1,7 +1,7 @@
-//! Draws a cluster in daily use: retention and compaction remove records, topics are created again and grow, packets
-//! are lost. Clients of several libraries crash, shut down in order and return.
+//! Generates a cluster under routine maintenance: retention and compaction remove records, topics are recreated and
+//! grow, and packets are lost. Clients of several libraries crash, shut down gracefully and return.
 //!
-//! Brokers stay up, because promises to clients must not depend on these events.
+//! Brokers stay up, so that the clients' guarantees are tested against these events alone.
 
 use proptest::{collection::vec, prelude::*, sample::select, strategy::Union};
 use retrial_checker::CoverageGoal;
@@ -101,7 +101,7 @@ fn assemble(
         let compacted = topics.iter().zip(0..).any(|((cleanup, _), index)| {
             *cleanup == Cleanup::Compact && topic_name(index) == plan.topic
         });
-        // A compacted topic refuses records without a key.
+        // A compacted topic rejects records without a key.
         let key = plan.key.clone().or(compacted.then(|| TextTemplate("k{i%7}".into())));
         ProducerPlan { client, key, ..plan }
     });
@@ -116,9 +116,9 @@ fn assemble(
             ClientLibrary::Java => {}
             ClientLibrary::KafkaPython => plan.app.steps[0] = LoopStep::Next,
             ClientLibrary::Librdkafka => {
-                // A call returns one record whatever this setting, which belongs to Java.
+                // This setting is Java's. A poll of librdkafka always returns one record.
                 plan.config.shift_remove("max.poll.records");
-                // It refuses a shorter time than its session.
+                // librdkafka rejects a value below the session timeout.
                 plan.config.insert("max.poll.interval.ms".into(), "6000".into());
             }
             ClientLibrary::Kafkajs => {
@@ -136,7 +136,7 @@ fn assemble(
     }
 }
 
-/// Returns the loop that comes next to this one in kafkajs, whose handler cannot commit before it has processed.
+/// Returns the closest equivalent of the loop in kafkajs, whose handler cannot commit before it has processed.
 fn kafkajs_loop(steps: &[LoopStep]) -> Vec<LoopStep> {
     match steps.contains(&LoopStep::ProcessThenCommitRecord) {
         true => vec![LoopStep::Poll, LoopStep::ProcessThenCommitRecord],
@@ -147,7 +147,7 @@ fn kafkajs_loop(steps: &[LoopStep]) -> Vec<LoopStep> {
     }
 }
 
-/// Draws events of clients, links and topics.
+/// Generates events of clients, links and topics.
 fn events(plan: &Plan) -> impl Strategy<Value = Vec<Step>> + use<> {
     let members: Vec<String> =
         plan.groups.values().flat_map(|group| group.members.clone()).collect();
@@ -184,14 +184,15 @@ fn events(plan: &Plan) -> impl Strategy<Value = Vec<Step>> + use<> {
     vec(event.prop_map(returns_in_time), 0..=6).prop_map(steps)
 }
 
-/// Lets a member leave so early that it returns before the load ends, because the heal starts no closed member.
+/// Makes a member leave early enough to return before the load ends, because the heal phase does not restart closed
+/// members.
 fn returns_in_time((at, drawn, wait): (Span, Drawn, Span)) -> (Span, Drawn, Span) {
     let latest = Span(Span::from_millis(LOAD_MS - 1).0 - wait.0);
     let leaves = matches!(drawn, Drawn::Twice { first: Action::Stop { .. }, .. });
     (if leaves { at.min(latest) } else { at }, drawn, wait)
 }
 
-/// Returns the guarantees that the drawn settings promise despite the drawn events.
+/// Returns the guarantees that the generated settings provide despite the generated events.
 fn promises(plan: &Plan) -> Vec<Expectation> {
     let deleted = plan.steps.iter().filter_map(|step| match &step.action {
         Action::DeleteTopic { topic } => Some(topic.as_str()),
@@ -309,10 +310,10 @@ fn loses_records(plan: &Plan, topic: &str, remade: &[&str]) -> bool {
         || plan.topics.get(topic).is_some_and(|plan| plan.config.contains_key("retention.ms"))
 }
 
-/// True if no drawn event withdraws the promise.
+/// True if no generated event or setting voids the guarantee.
 fn stands(plan: &Plan, guarantee: Guarantee, of: &str, remade: &[&str]) -> bool {
     match guarantee {
-        // Both are judged by the log, which retention may empty.
+        // Both are checked against the final log, which retention may empty.
         Guarantee::PartitionOrder if !has_lasting_writers(plan, of) => false,
         Guarantee::NoDuplicateAppend | Guarantee::PartitionOrder => {
             writers(plan, of).all(|it| never_doubles(it) && is_idempotent(it))

@@ -1,8 +1,9 @@
-//! Lists the interesting states that a trial reached.
+//! Determines the coverage goals that a trial reached.
 //!
-//! A campaign that claims "safe settings hold whatever happens" proves nothing if nothing happened. It names the states
-//! that some of its trials must reach, and fails if none did. Examples are a retry that met its first attempt in the
-//! log, and a torn tail removed by recovery. Only the history counts: a fault that affected nothing is no state.
+//! A campaign that claims "safe settings hold under any faults" proves nothing if no fault had an effect. It therefore
+//! names the goals that some of its trials must reach, and fails if none does. Examples are a retry that was
+//! deduplicated, and a torn tail removed by recovery. Goals are read from the history, so a fault that affected nothing
+//! reaches none.
 
 use retrial_history::{
     BrokerEvent, ClientEvent, ClusterEvent, DecisionReason, Event, EventId, EventKind, FaultKind,
@@ -31,7 +32,7 @@ pub enum CoverageGoal {
     ProcessedAfterLosingThePartition,
     /// A record was delivered to its group twice.
     DeliveredTwice,
-    /// The coordinator refused a commit.
+    /// The coordinator rejected a commit.
     CommitRejected,
     /// A commit's outcome is unknown to its member.
     CommitOutcomeUnknown,
@@ -41,13 +42,13 @@ pub enum CoverageGoal {
     PollTimeout,
     /// The coordinator removed a member because its session expired.
     SessionExpired,
-    /// A group had no usable position, and started from the log's start or end.
+    /// A group had no valid position, and reset it to the start or end of the log.
     PositionReset,
-    /// The lock of a share group's member ran out.
+    /// A share group member's acquisition lock expired.
     LockExpired,
     /// A member of a share group could not acknowledge records.
     AcknowledgementRefused,
-    /// A producer sent a batch again.
+    /// A producer retried a batch.
     BatchRetried,
     /// A retried batch was already in the log, and the broker recognised it.
     RetryWasDuplicate,
@@ -55,25 +56,25 @@ pub enum CoverageGoal {
     SendOutcomeUnknown,
     /// An application sent a record a second time.
     RecordResent,
-    /// A broker refused an append.
+    /// A broker rejected an append.
     AppendRejected,
-    /// A broker refused a batch for its size.
+    /// A broker rejected a batch as too large.
     BatchTooLarge,
     /// Compaction rewrote a log.
     Compacted,
     /// Recovery removed a torn tail.
     RecoveryCutTornTail,
-    /// A recovered log ends below the last append: a power loss took records.
+    /// A recovered log ends before the last append: records were lost in a power loss.
     RecoveryLostRecords,
     /// A broker failed because of its disk.
     StorageFailed,
-    /// A machine lost its power.
+    /// A machine lost power.
     PowerLost,
-    /// A machine's disk was emptied.
+    /// A machine's disk was wiped.
     DiskWiped,
-    /// A machine was paused and came back.
+    /// A machine was paused and resumed.
     Paused,
-    /// A partition that had a leader got another one.
+    /// A partition's leader changed.
     LeaderMoved,
     /// A partition had no leader.
     Leaderless,
@@ -93,15 +94,15 @@ pub enum CoverageGoal {
     ReplicasMoved,
     /// An operator deleted a topic.
     TopicDeleted,
-    /// It did so while a broker was down.
+    /// An operator deleted a topic while a broker was down.
     TopicDeletedWhileDown,
     /// A group was given a partition that its topic did not have at first.
     AddedPartitionAssigned,
     /// A group was given a partition of a topic that the cluster did not have at first.
     NewTopicAssigned,
-    /// A program died between the begin of a transaction and the call that ends it.
+    /// A program died between the start of a transaction and the call that ends it.
     KilledInTransaction,
-    /// A program died before it had the answer to a commit or an abort.
+    /// A program died while it awaited the response to a commit.
     KilledWhileCommitting,
     /// Two open transactions had records in one partition.
     TransactionsOverlapped,
@@ -109,19 +110,19 @@ pub enum CoverageGoal {
     TransactionAborted,
     /// A coordinator aborted a transaction that was open for too long.
     TransactionTimedOut,
-    /// A new process aborted the transaction of the one before it.
+    /// A new process aborted its predecessor's transaction.
     TransactionTakenOver,
     /// Two brokers ended transactions of one producer.
     TransactionCoordinatorMoved,
-    /// A rebalance began before the one before it had ended.
+    /// A rebalance began before the previous one had ended.
     RebalanceWithinRebalance,
     /// A coordinator loaded a group whose rebalance had not ended.
     CoordinatorLostInRebalance,
-    /// The coordinator refused a commit for its old generation or member epoch.
+    /// The coordinator rejected a commit because of a stale generation or member epoch.
     OldEpochRefused,
-    /// A static member was refused, because another member has its instance id.
+    /// A static member was fenced, because another member has its instance id.
     StaticMemberFenced,
-    /// A group of KIP-848 waited for a member to give up a partition.
+    /// A KIP-848 group waited for a member to revoke a partition.
     RevocationAwaited,
     /// A group had members of both protocols.
     ProtocolsMixed,
@@ -129,7 +130,7 @@ pub enum CoverageGoal {
 
 named!(CoverageGoal);
 
-/// Returns the states that the trial reached.
+/// Returns the goals that the trial reached.
 pub(crate) fn reached(model: &Model<'_>) -> SortedSet<CoverageGoal> {
     let mut reached = SortedSet::new();
     // The last broker that was the active controller, and that decided on each transactional id.
@@ -158,7 +159,7 @@ pub(crate) fn reached(model: &Model<'_>) -> SortedSet<CoverageGoal> {
     reached
 }
 
-/// Returns the states that one event shows.
+/// Returns the goals that one event shows.
 fn shown_by(model: &Model<'_>, event: &Event) -> &'static [CoverageGoal] {
     use EventKind::{Broker, Client, Cluster, Group, Log, Machine, Partition, Program, Replica};
     match &event.kind {
@@ -266,7 +267,7 @@ fn has_in_hand(model: &Model<'_>, group: &str, member: &str, event: EventId) -> 
     })
 }
 
-/// True if a member processed the record and was killed, still with its partition, before it had committed it.
+/// True if a member processed the record and was killed before committing it, while it still owned the partition.
 fn is_killed_before_commit(model: &Model<'_>, group: &str, seen: Seen<'_>) -> bool {
     let commits = model.commits.get(&(group, seen.partition)).map_or(&[][..], Vec::as_slice);
     seen.entry.processed.iter().any(|done| {

@@ -1,4 +1,4 @@
-//! Judges a plan's expectations by a history, and surveys all guarantees.
+//! Checks a history against a plan's expectations, or against all guarantees.
 
 use retrial_history::History;
 use retrial_invariants::{Broken, Violation};
@@ -18,7 +18,8 @@ use crate::verdict::{Verdict, records_of};
 pub struct Judgement {
     /// Index in the plan's expectations.
     pub expectation: usize,
-    /// True if the verdict, the records, the count and the cause are as expected. Unknown is never met.
+    /// True if the verdict, the records, the count and the cause are as expected. An unknown verdict never meets an
+    /// expectation.
     pub met: bool,
     /// Set if the expectation is about a guarantee.
     pub verdict: Option<Verdict>,
@@ -26,25 +27,25 @@ pub struct Judgement {
     pub actual: String,
 }
 
-/// Returns one judgement for each expectation of the plan.
+/// Returns one result for each expectation of the plan.
 pub fn judge(plan: &Plan, history: &History) -> Vec<Judgement> {
     judge_all(plan, Model::of(history)).judgements
 }
 
-/// Everything that a trial is judged by.
+/// The results of all checks of a trial.
 #[derive(Default)]
 pub struct Judged {
     /// One per expectation of the plan.
     pub judgements: Vec<Judgement>,
-    /// The first invariant that broke without an excuse.
+    /// The first invariant that was violated without an exemption.
     pub broken: Option<Broken>,
-    /// The condition that never came, if the trial stood still for no reason.
+    /// What the trial was waiting for, if it stalled without an exemption.
     pub hangs: Option<String>,
-    /// The interesting states that the trial reached.
+    /// The coverage goals that the trial reached.
     pub reached: SortedSet<CoverageGoal>,
 }
 
-/// Judges the plan's expectations, the invariants, and whether the trial hung.
+/// Checks the plan's expectations, the invariants, and whether the trial hung.
 pub fn judge_all(plan: &Plan, model: Model<'_>) -> Judged {
     let judge = Judge::with(model);
     Judged {
@@ -67,7 +68,7 @@ pub struct Finding {
 }
 
 /// Returns the verdict of every guarantee on the plan's groups, readers, topics, producers and cluster, except where
-/// there was nothing to judge.
+/// there was nothing to check.
 pub fn survey(plan: &Plan, history: &History) -> Vec<Finding> {
     let judge = Judge::of(history);
     let mut findings = Vec::new();
@@ -89,16 +90,16 @@ pub fn survey(plan: &Plan, history: &History) -> Vec<Finding> {
     findings
 }
 
-/// Returns the names of all that the guarantee can be about in this plan.
+/// Returns the names of the guarantee's possible subjects in this plan.
 fn subjects_of(plan: &Plan, guarantee: Guarantee) -> Vec<String> {
     match guarantee.subjects()[0] {
-        // Other groups are asked for the order of each key.
+        // For other groups, the order is checked per key.
         Subject::Group if guarantee == Guarantee::ProcessedInOrder => {
             let shares = plan.groups.iter().filter(|(_, group)| group.share.is_some());
             shares.map(|(name, _)| name.clone()).collect()
         }
         Subject::Group if guarantee.subjects().contains(&Subject::Reader) => {
-            // A reader that uses the offsets of a group does a part of the group's work.
+            // A reader that uses a group's offsets is checked as part of that group.
             let readers = plan.readers.iter().filter(|(_, reader)| {
                 reader.group_id.as_ref().is_none_or(|group| !plan.groups.contains_key(group))
             });

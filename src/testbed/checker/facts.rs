@@ -10,7 +10,7 @@ use retrial_types::{Offset, SortedSet, TopicPartition, node_id};
 
 use crate::verdict::said_hidden;
 
-/// Returns the last event until `wait` after the step of that id fired.
+/// Returns the last event up to `wait` after the step with this id fired.
 pub(super) fn moment(plan: &Plan, model: &Model<'_>, id: &str, wait: Span) -> Option<EventId> {
     let index = plan.steps.iter().position(|step| step.id.as_deref() == Some(id))?;
     let step = model.steps.iter().find(
@@ -219,7 +219,7 @@ impl Moment<'_> {
         let mut unowned = 0;
         let mut overlap = 0;
         for holdings in all.values() {
-            // The latest end of the holdings so far.
+            // The latest end of an ownership so far.
             let mut until = 0;
             for [earlier, later] in holdings.windows(2).map(|pair| [pair[0], pair[1]]) {
                 until = earlier.ended.unwrap_or(last).at.max(until);
@@ -289,7 +289,7 @@ fn is_actor(node: &str, of: &str) -> bool {
     node == of || node.strip_prefix(of).is_some_and(|rest| rest.starts_with('/'))
 }
 
-/// True if the event is an error of that Java name, or a send that ended with it.
+/// True if the event is an error with this Java exception name, or a send that ended with it.
 fn is_error(event: &Event, name: Option<&str>) -> bool {
     let error = match &event.kind {
         EventKind::Client(ClientEvent::Error { name, .. }) => name,

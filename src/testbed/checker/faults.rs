@@ -1,4 +1,4 @@
-//! Counts the faults under which a guarantee held, because a verdict alone says less than it seems to.
+//! Counts the faults under which a guarantee held. Without them, "holds" would suggest more than was tested.
 //!
 //! The faults are read from the history, not from the plan, because a step may find its machine already down.
 
@@ -18,7 +18,7 @@ pub struct FaultModel {
 }
 
 impl FaultModel {
-    /// Counts the faults up to the last event of the work; all of them without one.
+    /// Counts the faults up to `last_work`, or all faults if that is `None`.
     pub(crate) fn of(model: &Model<'_>, last_work: Option<EventId>) -> Self {
         let mut faults = FaultModel::default();
         for (event, kind) in &model.injected {

@@ -1,4 +1,4 @@
-//! Turns the check of a guarantee into a verdict: the guarantee decides, and diagnosis then describes.
+//! Produces the verdict of a guarantee: `retrial-guarantees` decides it, and diagnosis then describes the violations.
 
 use retrial_diagnosis::{explain, with_root_cause};
 use retrial_guarantees::{Status, Unknown};
@@ -14,13 +14,13 @@ use crate::verdict::{HIDDEN_BY_KILL, HIDDEN_IN_CLIENT, Verdict, subject_matter, 
 /// The name in `of` of a guarantee about the whole cluster.
 pub(crate) const CLUSTER: &str = "cluster";
 
-/// A finished history, ready to be judged.
+/// A finished history, ready to be checked.
 pub struct Judge<'a> {
     pub(crate) model: Model<'a>,
     pub(crate) invariants: Invariants<'a>,
 }
 
-/// A check whose anomalies are described.
+/// A check whose anomalies have been turned into violations.
 struct Described<'a> {
     status: Status<'a>,
     checked: u64,
@@ -29,7 +29,7 @@ struct Described<'a> {
 }
 
 impl<'a> Judge<'a> {
-    /// Folds the history.
+    /// Builds the model of the history, and checks the invariants of its replicas.
     pub fn of(history: &'a History) -> Self {
         Judge::with(Model::of(history))
     }
@@ -38,7 +38,7 @@ impl<'a> Judge<'a> {
         Judge { invariants: Invariants::of(model.history), model }
     }
 
-    /// Judges one guarantee of one group, reader, topic, partition or producer.
+    /// Checks one guarantee for one group, reader, topic, partition or producer.
     pub fn check(&self, guarantee: Guarantee, of: &str) -> Verdict {
         let Judge { model, invariants } = self;
         let mut described = match retrial_guarantees::check(model, guarantee, of) {
@@ -71,7 +71,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Returns what a fault may have hidden of a real program.
+    /// Returns a caveat if a fault may have hidden some of a real program's behaviour.
     fn caveat(&self, guarantee: Guarantee, of: &str) -> Option<&'static str> {
         if guarantee == Guarantee::WritesAccepted {
             let is_exposed = self.model.is_program(of) && !self.model.injected.is_empty();
@@ -91,7 +91,8 @@ impl<'a> Judge<'a> {
             })
     }
 
-    /// Judges a guarantee about the cluster's inner state. It reports a violated invariant even where an exemption waives it.
+    /// Checks a guarantee about the cluster's internal state. It reports a violated invariant even where an exemption
+    /// waives it.
     fn view_of_invariants(&self, guarantee: Guarantee, of: &str) -> Described<'_> {
         use Invariant::*;
         let Judge { model, invariants } = self;

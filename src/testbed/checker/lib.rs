@@ -1,14 +1,14 @@
-//! Judges a trial: joins the model, the guarantees, the invariants and diagnosis, and words the verdicts.
+//! Checks a trial: combines the model, the guarantees, the invariants and diagnosis into verdicts.
 //!
-//! | module | does |
+//! | module | purpose |
 //! |---|---|
-//! | `judge` | one guarantee's verdict: `retrial-guarantees` decides it, and `retrial-diagnosis` then names the causes |
-//! | `verdict`, `faults` | what a verdict rests on: things checked, exemptions used, faults survived |
-//! | `expectations`, `facts` | a plan's `[[expect]]` tables, and the survey of all guarantees |
-//! | `coverage` | the interesting states that a trial reached |
+//! | `judge` | the verdict of one guarantee: `retrial-guarantees` decides it, and `retrial-diagnosis` names the causes |
+//! | `verdict`, `faults` | the basis of a verdict: items checked, exemptions used, faults survived |
+//! | `expectations`, `facts` | a plan's `[[expect]]` tables, and the check of all guarantees |
+//! | `coverage` | the coverage goals that a trial reached |
 //! | `trial` | the result of a finished trial |
 //!
-//! Nothing here shares code with the system that it judges, or sees anything but the history.
+//! The checker shares no code with the system under test, and sees nothing but the history.
 
 mod coverage;
 mod expectations;

@@ -8,7 +8,7 @@ use retrial_types::{Decisions, SortedSet};
 
 use crate::{Broken, CoverageGoal, Judgement};
 
-/// One run of a plan with one seed: its history, and how it was judged.
+/// One run of a plan with one seed: its history, and the results of its checks.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct Trial {
@@ -21,36 +21,36 @@ pub struct Trial {
     pub judgements: Vec<Judgement>,
     /// Steps that never fired, so that their fault was not tested.
     pub unfired: Vec<UnfiredStep>,
-    /// Digest of what the simulated world did: packets, syncs, lives of machines. 0 if it crashed.
+    /// Digest of the simulation's packets, disk syncs, and machine starts and stops. 0 if it crashed.
     pub world: u128,
     pub virtual_time: Duration,
-    /// Messages written onto the simulated network: requests and their answers.
+    /// The number of requests and responses written to the simulated network.
     pub messages: u64,
-    /// The named decisions that the code of the brokers and clients came to.
+    /// The coverage points that were hit in the code of the brokers and clients.
     pub decisions: Decisions,
-    /// The interesting states that the trial reached.
+    /// The coverage goals that the trial reached.
     pub reached: SortedSet<CoverageGoal>,
     pub end: TrialEnd,
 }
 
-/// Whether a trial came to its end, or what cut it short.
+/// Whether a trial ran to completion, or what cut it short.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum TrialEnd {
     /// It ran through all of its phases.
     Finished,
-    /// The plan's limit or the drain's bound was reached.
+    /// It reached the plan's time limit, or the limit for draining.
     NoProgress { what: String },
     /// A node's code panicked: a bug.
     Crashed { node: String, message: String },
-    /// An invariant broke, which is a bug as well. The trial's expectations do not count then.
+    /// An invariant was violated, which is also a bug. The trial's expectations are then ignored.
     Broken(Broken),
     /// A real program or the scenario is set up wrongly, so the trial tested nothing. `what` ends with the remedy, and
     /// `output` has the program's last lines from both of its streams.
     SetupFailed { client: String, what: String, output: Vec<String> },
 }
 
-/// A step that was never carried out, which fails a scenario.
+/// A step that never fired, which fails a scenario.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct UnfiredStep {
     /// Index in the plan.
@@ -65,7 +65,7 @@ impl Trial {
         format!("{:032x}", self.history.digest(self.world))
     }
 
-    /// True if every expectation was met, every step fired, and the trial came to its end.
+    /// True if every expectation was met, every step fired, and the trial ran to completion.
     pub fn passed(&self) -> bool {
         self.end == TrialEnd::Finished
             && self.unfired.is_empty()

@@ -1,4 +1,4 @@
-//! Defines verdicts, and words what they rest on.
+//! Defines verdicts, and formats their basis.
 
 use std::sync::Arc;
 
@@ -11,32 +11,32 @@ use retrial_types::{SortedMap, SortedSet};
 
 use crate::faults::FaultModel;
 
-/// The result of judging one guarantee. Unknown never counts as holds.
+/// The result of checking one guarantee. Unknown never counts as holds.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Verdict {
     /// No anomaly was found.
     Holds {
-        /// The number of things that were checked, never 0.
+        /// The number of items that were checked, never 0.
         examined: u64,
-        /// Their name, in the singular: `record`, `commit`.
+        /// The name of an item, in the singular: `record`, `commit`.
         unit: &'static str,
         /// The faults that the guarantee survived.
         under: FaultModel,
-        /// How many things were left out, by exemption.
+        /// The number of excluded items, by exemption.
         excluded: SortedMap<Exemption, u64>,
         /// A limit of the observation on which the verdict rests.
         caveat: Option<&'static str>,
     },
-    /// It is broken at least once.
+    /// It was violated at least once.
     Violated {
         /// Never empty.
         violations: Vec<Violation>,
     },
-    /// There was nothing to judge, or not enough is known.
+    /// There was nothing to check, or not enough is known.
     Unknown {
         /// Ends with the remedy, if there is one.
         reason: Arc<str>,
-        /// True if there was something to judge.
+        /// True if there was something to check, but the result could not be determined.
         is_open: bool,
     },
 }
@@ -93,7 +93,7 @@ fn said_excluded(excluded: &SortedMap<Exemption, u64>) -> impl Iterator<Item = S
     excluded.iter().map(|(exemption, count)| format!("{count} excluded ({exemption})"))
 }
 
-/// Returns the name of the things that a guarantee examines, and what it says if the trial had none.
+/// Returns the name of the items that a guarantee examines, and the reason to report if the trial had none.
 pub(crate) fn subject_matter(guarantee: Guarantee) -> (&'static str, &'static str) {
     use Guarantee::*;
     match guarantee {
@@ -197,7 +197,7 @@ pub(crate) fn unknown(
     Verdict::Unknown { reason: reason.into(), is_open }
 }
 
-/// Says why the history does not show on which records a group has worked.
+/// Explains why the history does not show which records a group processed.
 pub(crate) fn said_hidden(group: &str, hidden: HiddenWork<'_>) -> String {
     match hidden {
         HiddenWork::NoEffect => {

@@ -1,4 +1,4 @@
-//! The facts from which causes are found.
+//! The input of diagnosis.
 
 use std::ops::Deref;
 

@@ -1,4 +1,4 @@
-//! Describes anomalies, and looks for an earlier root of each.
+//! Turns anomalies into violations, and looks for an earlier root cause of each.
 
 use retrial_guarantees::Anomalies;
 use retrial_invariants::{Invariants, Violation};
@@ -17,7 +17,7 @@ pub fn explain<'a>(
     violations.into_iter().map(|it| with_root_cause(model, invariants, of, it)).collect()
 }
 
-/// Gives a violation an earlier loss of committed records, or an earlier protocol violation, as its cause.
+/// Attributes a violation to an earlier loss of committed records or an earlier protocol violation, if there is one.
 pub fn with_root_cause<'a>(
     model: &'a Model<'a>,
     invariants: &'a Invariants<'a>,

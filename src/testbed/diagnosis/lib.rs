@@ -1,10 +1,12 @@
-//! Names the cause of each anomaly that a guarantee has found, with the events that show it.
+//! Diagnoses the cause of each anomaly that a guarantee has found, with the events that show it.
 //!
-//! Diagnosis comes after the verdict and cannot change it: neither the guarantees nor the invariants depend on this crate,
-//! and it returns only descriptions.
+//! Diagnosis runs after the verdict and cannot change it: neither the guarantees nor the invariants depend on this
+//! crate, and it returns only descriptions.
 //!
-//! | module | does |
+//! | module | purpose |
 //! |---|---|
+//! | `explain` | the entry points |
+//! | `case` | the input: the model and the invariants of one history |
 //! | `causes` | finds the first thing that went wrong |
 //! | `violations` | groups anomalies with a common cause, and describes each group with its evidence |
 

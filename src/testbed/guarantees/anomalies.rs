@@ -6,20 +6,20 @@ use retrial_history::{Delivery, Event, EventId, Failure, RecordId};
 use retrial_model::{Acked, Commit, Entry, Hold, Holding, Join, OffsetWrite, Seen, Transaction};
 use retrial_types::{Offset, TopicPartition};
 
-/// The place of a record in a log.
+/// The location of a record: its partition and offset.
 pub type Place<'a> = (&'a TopicPartition, Offset);
 
-/// The evidence that counts as doing a record.
+/// What counts as completing a record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Measure {
     /// A handler finished it.
     Processing,
-    /// It has its effects.
+    /// Its effects were observed.
     Effects,
 }
 
 impl Measure {
-    /// Returns the events that did the record of a ledger's entry.
+    /// Returns the events that completed the entry's record by this measure.
     pub fn of(self, entry: &Entry) -> &[EventId] {
         match self {
             Measure::Processing => &entry.processed,
@@ -28,18 +28,18 @@ impl Measure {
     }
 }
 
-/// The state of an acknowledged record at the end.
+/// The final state of an acknowledged record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Survival {
-    /// The log has it at the end.
+    /// It is in the final log.
     InLog,
-    /// Retention, compaction or an operator deleted it by this event.
+    /// Retention, compaction or an operator deleted it at this event.
     Deleted(EventId),
-    /// Kafka lost it, or aborted it although its producer was told that it is committed.
+    /// Kafka lost it, or aborted it although the producer's commit had succeeded.
     Lost,
 }
 
-/// A record that a group must do.
+/// A record that a group must process.
 #[derive(Clone, Copy, Debug)]
 pub struct Required<'a> {
     pub acked: &'a Acked<'a>,
@@ -56,7 +56,7 @@ impl Required<'_> {
     }
 }
 
-/// A record at a place of a log at the end.
+/// A record and its location in a final log.
 #[derive(Clone, Copy, Debug)]
 pub struct Logged<'a> {
     pub place: Place<'a>,
@@ -81,37 +81,37 @@ macro_rules! anomalies {
 }
 
 anomalies! {
-    /// A required record is not done. `effect` is the first of the group's effects that it lacks.
+    /// A required record was not completed. `effect` is the index of the first effect that is missing.
     Unprocessed { record: Required<'a>, measure: Measure, effect: usize }
-    /// The record at one place was done by both of these events.
+    /// The record at one offset was completed twice, by these two events.
     Repeated { record: Seen<'a>, measure: Measure, done: [EventId; 2] }
-    /// One piece of work was done from two places, each by its event.
+    /// One piece of work was completed from two copies. Each copy comes with the event that completed it.
     CopyRepeated { measure: Measure, copies: [(Seen<'a>, EventId); 2] }
     /// A commit covers these offsets, whose records were not finished.
     CommitAhead { partition: &'a TopicPartition, commit: Commit<'a>, offsets: Vec<Offset> }
-    /// A record was first done after a later one, each by its event.
+    /// A record was first completed after a later record. Each comes with the event that completed it.
     DoneOutOfOrder { late: (Seen<'a>, EventId), overtaking: (Seen<'a>, EventId) }
     /// A poll returned a record after one that was sent later.
     DeliveredOutOfOrder { poll: &'a Event, late: Logged<'a>, overtaking: Logged<'a> }
-    /// A poll returned a record below the position that its consumer had had since an event.
+    /// A poll returned a record below the consumer's position. `position` includes the event that set it.
     Rewound { poll: &'a Event, record: &'a Delivery, position: (Offset, EventId) }
-    /// A poll returned a record above the position, and left out these readable offsets.
+    /// A poll returned a record above the consumer's position, skipping these readable offsets.
     Skipped { poll: &'a Event, record: &'a Delivery, position: (Offset, EventId), offsets: Vec<Offset> }
-    /// The group never received the record, and a member took up this position after it.
+    /// The group never received the record, and a member set this position past it.
     StartedPast { record: Required<'a>, position: &'a Event }
-    /// An offset showed one record since an event, and another at a later event.
+    /// Two different records were observed at one offset, each at its event.
     OffsetReused { place: Place<'a>, first: (&'a RecordId, EventId), second: (&'a RecordId, EventId) }
     /// A poll returned a record, and a later event showed another one at its offset, or none.
     ReadVanished { read: Logged<'a>, poll: &'a Event, now: (Option<&'a RecordId>, EventId) }
     /// A coordinator accepted offsets from a client that is not a member.
     ForeignCommit { write: &'a OffsetWrite<'a> }
-    /// An accepted commit was not in force later: at a member's start, or at the end.
+    /// An accepted commit was later not in effect: when a member started, or at the end of the trial.
     CommitLost { group: &'a str, commit: Place<'a>, accepted: EventId, found: (Option<Offset>, &'a Event) }
     /// The group has only reached `reached`, and has not finished the readable record at `next`.
     Lagging { next: Place<'a>, reached: Offset }
     /// The group ended in this state.
     Unsettled { state: &'a str, event: EventId }
-    /// A decision of a coordinator leaves a partition with two members.
+    /// A coordinator assigned one partition to two members.
     AssignedTwice { decision: &'a Event, partition: &'a TopicPartition, owners: [&'a str; 2] }
     /// Two members joined one generation with the same partition.
     OwnedTwice { partition: &'a TopicPartition, joins: [Join<'a>; 2] }
@@ -119,43 +119,44 @@ anomalies! {
     RevokedLate { partition: &'a TopicPartition, assigned: EventId, generation: i32, owner: &'a str, revoked: &'a Event }
     /// A commit succeeded although another member had joined with the partition before it was sent.
     ZombieCommit { partition: &'a TopicPartition, winner: &'a Event, sent: EventId, accepted: &'a Event }
-    /// A member revoked a partition that stayed its own, and got it back.
+    /// A member revoked a partition that was still assigned to it, and then got it back.
     NeedlessStop { partition: &'a TopicPartition, revoked: &'a Event, next: Holding<'a> }
-    /// A static member had another assignment after an undisturbed restart.
+    /// A static member had a different assignment after an undisturbed restart.
     StaticRebalance { before: &'a Event, stop: &'a Event, after: &'a Event }
-    /// An acknowledged record is not at its offset at the end.
+    /// An acknowledged record is not at its offset in the final log.
     LostWrite { acked: &'a Acked<'a> }
-    /// An acknowledged record was deleted before its time.
+    /// An acknowledged record was deleted earlier than retention or a `DeleteRecords` request allows.
     DeletedEarly { acked: &'a Acked<'a> }
     /// A record is in the logs twice.
     DuplicateAppend { first: Logged<'a>, again: Logged<'a> }
-    /// A record stands in its log after one that was sent later.
+    /// A record was appended after one that was sent later.
     AppendedOutOfOrder { late: Logged<'a>, overtaking: Logged<'a> }
-    /// An idempotent producer's record is in no log, although a later one was acknowledged before it was given up.
+    /// An idempotent producer's record is in no log, although a later record was acknowledged before its send failed.
     SequenceGap { missing: &'a RecordId, sent: EventId, given_up: EventId, later: &'a Acked<'a> }
     /// The records of a key are in two partitions.
     KeySplit { key: &'a str, home: Logged<'a>, other: Logged<'a> }
-    /// The client gave a record up by this event.
+    /// The send failed at this event.
     SendFailed { record: &'a RecordId, event: &'a Event, error: &'a Failure }
-    /// The program ended by this event while its client still had the record.
+    /// The program ended at this event while the record was still buffered in its client.
     NeverSent { record: &'a RecordId, sent: EventId, end: &'a Event }
-    /// A transaction with these records was aborted, and its program had not asked for that.
+    /// A transaction with these records was aborted, although its program had not requested that.
     AbortedUnasked { transaction: &'a Transaction<'a>, records: Vec<&'a RecordId> }
     /// The last `initTransactions()` of a producer failed.
     NotStarted { event: &'a Event, error: &'a Failure }
-    /// A transaction was committed although its client had given up a record by this event.
+    /// A transaction was committed although the send of one of its records had failed, at this event.
     CommittedWithFailure { transaction: &'a Transaction<'a>, failed: EventId }
-    /// These acknowledged records of a transaction do not count, although it is committed or others count.
+    /// These acknowledged records are not visible, although their transaction is committed or its other records are
+    /// visible.
     Torn { transaction: &'a Transaction<'a>, missing: Vec<Place<'a>> }
-    /// These records count, although their transaction was not committed.
+    /// These records are visible, although their transaction was not committed.
     AbortedCounts { transaction: &'a Transaction<'a>, counted: Vec<Place<'a>> }
-    /// A poll returned a record of a transaction that was not committed then.
+    /// A poll returned a record of a transaction that was not committed at that time.
     DirtyRead { poll: &'a Event, record: &'a Delivery, transaction: &'a Transaction<'a>, state: Dirty }
-    /// A record of a transaction stands after one of a later transaction with the same `transactional.id`.
+    /// A record of a transaction follows a record of a later transaction with the same `transactional.id`.
     TransactionOvertaken { late: (&'a Transaction<'a>, Place<'a>), overtaking: (&'a Transaction<'a>, Offset) }
     /// No marker follows the batch of this producer.
     Hanging { place: Place<'a>, producer: i64 }
-    /// The last stable offset is here, before the end of the log.
+    /// The last stable offset is stuck here, below the log end offset.
     StuckStableOffset { place: Place<'a> }
     /// These transactions depend on each other in a cycle: by reads (G1c), or else by writes (G0).
     Cycle { transactions: Vec<&'a Transaction<'a>>, by_reads: bool }
@@ -165,12 +166,12 @@ anomalies! {
     Redelivered { place: Place<'a>, confirmed: &'a Event, hold: &'a Hold<'a> }
 }
 
-/// The state of a transaction of which a consumer got a record.
+/// The state of the transaction in a dirty read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Dirty {
     Aborted,
     /// No marker ever ended it.
     NeverEnded,
-    /// Its program had not yet asked to commit it.
+    /// Its program had not yet requested the commit.
     StillOpen,
 }

@@ -10,27 +10,27 @@ use crate::anomalies::Anomalies;
 /// The reason why a guarantee can be neither confirmed nor refuted.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Unknown<'a> {
-    /// The trial had nothing that the guarantee is about.
+    /// Nothing happened in the trial that the guarantee applies to.
     NothingToCheck,
-    /// Exemptions cover all that the guarantee is about.
+    /// Exemptions cover everything that the guarantee applies to.
     AllExcluded,
     /// The guarantee is not defined for this kind of group.
     NotApplicable,
-    /// The application leaves no effect.
+    /// The application has no effect to observe.
     NoEffect,
     /// The program reads without a group, so it commits nothing.
     NoGroup,
     /// Apache Kafka does not show whether a classic group is rebalancing.
     RebalanceNotShown,
-    /// The history lacks the state at the end.
+    /// The history lacks the final logs and offsets.
     NoEnd(NoEnd<'a>),
     /// This partition had no leader at the end, so its log was not read.
     Leaderless(&'a TopicPartition),
-    /// The history does not show on which records a real program has worked.
+    /// The history does not show which records a real program processed.
     HiddenWork(HiddenWork<'a>),
-    /// This `Uncertain` event says what the wire would have to guess.
+    /// This `Uncertain` event says what could not be determined from the network traffic.
     Uncertain(&'a Event),
-    /// By this `CutOff` event the trial stopped waiting for a client that could still have finished.
+    /// At this `CutOff` event the trial stopped waiting for a client that could still have finished.
     CutOff(&'a Event),
     /// This `SetupFailed` event ended the trial.
     SetupFailed(&'a Event),
@@ -39,7 +39,7 @@ pub enum Unknown<'a> {
 /// The verdict of a check.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Status<'a> {
-    /// Something was checked, and nothing is wrong or open.
+    /// At least one item was checked, with no anomaly and nothing unknown.
     Holds,
     /// There is at least one anomaly.
     Violated,
@@ -47,14 +47,14 @@ pub enum Status<'a> {
     Unknown(Unknown<'a>),
 }
 
-/// All that a guarantee's function found.
+/// The result of a guarantee's function.
 #[derive(Default)]
 pub struct Check<'a> {
-    /// The number of records, commits or other things that were examined.
+    /// The number of records, commits or other items that were examined.
     pub checked: u64,
-    /// How many were left out, by exemption.
+    /// The number of excluded items, by exemption.
     pub excluded: SortedMap<Exemption, u64>,
-    /// No list in it is empty.
+    /// None of the lists is empty.
     anomalies: Vec<Anomalies<'a>>,
     unknown: Option<Unknown<'a>>,
 }
@@ -80,12 +80,12 @@ impl<'a> Check<'a> {
         Check { unknown: Some(unknown), ..Check::default() }
     }
 
-    /// Runs a check that needs the logs and offsets at the end, if the history has them.
+    /// Runs a check that needs the final logs and offsets. The result is unknown if the history lacks them.
     pub(crate) fn at_end(model: &Model<'a>, check: impl FnOnce() -> Self) -> Self {
         model.no_end().map_or_else(check, |reason| Check::unknown(Unknown::NoEnd(reason)))
     }
 
-    /// Counts one thing as examined and returns it, or counts the exemption that leaves it out.
+    /// Counts an item as examined and returns it, or counts the exemption that excludes it.
     pub(crate) fn examine<T>(&mut self, subject: Result<T, Exemption>) -> Option<T> {
         self.checked += u64::from(subject.is_ok());
         subject.inspect_err(|exemption| self.exclude(*exemption)).ok()
@@ -119,7 +119,7 @@ impl<'a> Check<'a> {
         self
     }
 
-    /// Adds a second condition on the same things. The counts remain those of the first.
+    /// Adds the result of a second condition on the same items. The counts remain those of the first.
     pub(crate) fn and(mut self, other: Check<'a>) -> Self {
         self.anomalies.extend(other.anomalies);
         self.unknown = self.unknown.or(other.unknown);

@@ -1,7 +1,8 @@
-//! How often a group does each record.
+//! Delivery guarantees: how many times a group completes each record.
 //!
-//! The unit is a *piece of work*: a record, together with its copies in the log and in retry topics. It is *done* when it has
-//! all required effects or an alternative one. An output record is an effect once for each committed copy in its log.
+//! The unit is a *piece of work*: a record, together with its copies in the log and in retry topics. It is *completed*
+//! when it has all required effects, or an alternative effect. An output record counts as one effect for each committed
+//! copy in its log.
 
 use std::cell::LazyCell;
 
@@ -30,14 +31,15 @@ pub(crate) fn exactly_once<'a>(
     at_least_once(model, group, measure).and(at_most_once(model, group, measure))
 }
 
-/// `processed-at-least-once`, `effect-at-least-once`: at the end every acknowledged record is done.
+/// `processed-at-least-once`, `effect-at-least-once`: by the end of the trial the group has completed every
+/// acknowledged record.
 ///
-/// *Examines* and *excludes* as [`required::records`] says. A record that Kafka lost before the group did it is a violation.
-/// A real program shows its processing only by its effects, so an aborted or lost output is no processing either. If the
-/// trial stopped waiting for the group, records that it could still have done are unknown. So are the records that a real
-/// producer could still have sent.
+/// *Examines* and *excludes* as [`required::records`] says. A record that Kafka lost before the group completed it is a
+/// violation. A real program's processing is observed only through its effects, so an aborted or lost output does not
+/// count as processing. If the trial stopped waiting for the group, records that it could still have completed are
+/// unknown. So are the records that a real producer could still have sent.
 ///
-/// *Does not check* that the work was right, nor that it was committed.
+/// *Does not check* that the work was correct, or that it was committed.
 pub(crate) fn at_least_once<'a>(
     model: &'a Model<'a>,
     group: &'a str,
@@ -49,8 +51,8 @@ pub(crate) fn at_least_once<'a>(
     Check::at_end(model, || all_done(model, group, measure, true))
 }
 
-/// `surviving-records-processed`: as `processed-at-least-once`, but *excludes* `lost-by-kafka` too. It judges the consumers
-/// alone, under settings with which Kafka may lose acknowledged records.
+/// `surviving-records-processed`: like `processed-at-least-once`, but also *excludes* `lost-by-kafka`. It checks only
+/// the consumers, under settings with which Kafka may lose acknowledged records.
 pub(crate) fn surviving_records_processed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     Check::at_end(model, || all_done(model, group, Measure::Processing, false))
 }
@@ -86,17 +88,18 @@ fn all_done<'a>(
     check.with::<Unprocessed<'_>>(gone).with_unfinished(model, group, open)
 }
 
-/// `processed-at-most-once`, `effect-at-most-once`: no record is done twice.
+/// `processed-at-most-once`, `effect-at-most-once`: no record is completed twice.
 ///
-/// *Examines* every record that the group did. Processing is repeated if a handler finishes the record at one offset twice,
-/// or finishes two copies that the group itself sent to a retry topic. An effect is
-/// repeated if a piece of work has it twice from any of its copies, or has both an alternative effect and the required
-/// ones. A sink that upserts by offset shows one effect for each offset.
+/// *Examines* every record that the group completed. Processing is repeated if a handler finishes the record at one
+/// offset twice, or finishes two copies that the group itself sent to a retry topic. An effect is repeated if a piece
+/// of work has it twice from any of its copies, or has both an alternative effect and the required ones. A sink that
+/// upserts by offset shows one effect for each offset.
 ///
-/// *Excludes* `uncommitted-transaction`: a real program shows its processing only by its effects, and aborted outputs are none.
+/// *Excludes* `uncommitted-transaction`: a real program's processing is observed only through its effects, and an
+/// aborted output is not an effect.
 ///
-/// *Does not check* effects that the history cannot show, such as a printed line that was still in the program's buffer when
-/// it was killed.
+/// *Does not check* effects that the history cannot show, such as a printed line that was still in the program's buffer
+/// when it was killed.
 pub(crate) fn at_most_once<'a>(
     model: &'a Model<'a>,
     group: &'a str,
@@ -143,7 +146,7 @@ fn has_aborted_output(model: &Model<'_>, entry: &Entry) -> bool {
     entry.outputs.iter().any(|output| model.transactions.may_be_aborted(output))
 }
 
-/// Returns how two copies of one piece of work repeat each other, if they do.
+/// Returns the anomaly if the work was repeated across these two copies of a record.
 fn both_done<'a>(
     model: &Model<'_>,
     group: &str,
@@ -170,13 +173,13 @@ fn both_done<'a>(
 
 /// `no-commit-passes-unprocessed`: no commit covers a record that was not finished.
 ///
-/// *Examines* each accepted commit that moves the group on, and in it each readable record since the group's first
-/// position. A record is finished if a handler has finished any copy of it, or if its copy in a retry topic is
-/// acknowledged. Work of a real program whose outputs were all aborted is not finished.
+/// *Examines* each accepted commit that advances the group's offset, and within it each readable record from the
+/// group's first position on. A record is finished if a handler has finished any copy of it, or if its copy in a retry
+/// topic is acknowledged. A real program's work is not finished if all of its outputs were aborted.
 ///
 /// *Excludes* `offset-reused`.
 ///
-/// *Does not check* whether the record is done later, nor records that the log no longer has.
+/// *Does not check* whether the record is completed later, or records that are no longer in the log.
 pub(crate) fn no_commit_passes_unprocessed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let works = LazyCell::new(|| model.ledgers.works(group));
     Check::at_end(model, || {

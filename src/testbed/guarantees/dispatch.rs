@@ -1,4 +1,4 @@
-//! Finds the function of each guarantee, and says when the history cannot show its verdict.
+//! Maps each guarantee to its function, and detects histories from which its verdict cannot be determined.
 
 use retrial_history::{EventId, Uncertainty};
 use retrial_model::Model;
@@ -8,16 +8,18 @@ use crate::anomalies::Measure::{Effects, Processing};
 use crate::check::{Check, Unknown};
 use crate::{delivery, logs, ownership, progress, reads, shares, transactions, work_order, writes};
 
-/// Checks one guarantee of a group, reader, topic, partition or producer. `None` if it is a view of the invariants.
+/// Checks one guarantee for a group, reader, topic, partition or producer. Returns `None` for the guarantees that are
+/// views of the invariants.
 ///
-/// Nothing is known after a set-up error. A guarantee does not hold if a partition of its subject could not be read back.
+/// After a setup failure the verdict is unknown. A guarantee cannot hold if a partition of its subject could not be
+/// read back.
 pub fn check<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &'a str) -> Option<Check<'a>> {
     let function = function_of(guarantee)?;
     if let Some(unknown) = precondition(model, guarantee, of) {
         return Some(Check::unknown(unknown));
     }
     let unread = model.leaderless(of).filter(|_| guarantee != Guarantee::WritesAccepted);
-    // No anomaly of these depends on what is uncertain. Their absence does.
+    // For these guarantees an uncertainty cannot produce a false anomaly, but it can hide a real one.
     let uncertain = match guarantee {
         Guarantee::MonotonicPolls | Guarantee::NoSkip | Guarantee::PositionsFollowCommits => {
             model.uncertainty(of, Uncertainty::Positions)
@@ -103,8 +105,8 @@ fn precondition<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &str) -> Opt
     }
 }
 
-/// Returns the last event of the work that the guarantee is about. Later faults could not have broken it, so they do not
-/// count as survived. `None` if any fault could, as for the durability of a log.
+/// Returns the last event of the work that the guarantee covers. Later faults could not have violated it, so they do
+/// not count as survived. Returns `None` if a fault at any time could, as for the durability of a log.
 pub fn last_work(model: &Model<'_>, guarantee: Guarantee, of: &str) -> Option<EventId> {
     use Guarantee::*;
     match guarantee {

@@ -1,11 +1,13 @@
 //! The guarantees, as pure functions of the [`Model`](retrial_model::Model). This crate alone decides their verdicts.
 //!
 //! The doc comment of each function is its specification: what it *examines*, what it *excludes* under which
-//! [`Exemption`](retrial_plan::Exemption), and what it does *not check*. A function returns a [`Check`] with the anomalies as
-//! plain data. It has no wording, knows no causes and compares no durations with a timeout of its own.
+//! [`Exemption`](retrial_plan::Exemption), and what it does *not check*. A function returns a [`Check`] with the
+//! anomalies as plain data. It formats no messages, diagnoses no causes and has no timeouts of its own.
 //!
-//! | module | guarantees |
+//! | module | contents |
 //! |---|---|
+//! | `dispatch` | the entry point, [`check()`], and the preconditions for a verdict |
+//! | `check`, `anomalies` | the result types |
 //! | `required` | which records a group must process |
 //! | `delivery` | `processed-*`, `effect-*`, `surviving-records-processed`, `no-commit-passes-unprocessed` |
 //! | `work_order` | `effects-in-key-order`, `processed-in-order`, `topic-order` |
@@ -17,8 +19,8 @@
 //! | `transactions` | `transactions-*`, `read-committed`, `no-hanging-transaction`, `last-stable-offset-advances`, cycles |
 //! | `shares` | `one-lock-holder`, `acknowledged-is-final` |
 //!
-//! The four guarantees about the cluster's inner state (`replicas-agree`, `quorum-agrees`, `cluster-heals`,
-//! `protocol-conformance`) are views of the broker's invariants, which have their own crate.
+//! The four guarantees about the cluster's internal state (`replicas-agree`, `quorum-agrees`, `cluster-heals`,
+//! `protocol-conformance`) are views of the broker's invariants, which are in `retrial-invariants`.
 
 mod anomalies;
 mod check;

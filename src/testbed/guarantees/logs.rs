@@ -1,4 +1,4 @@
-//! The records that the logs hold at the end. The subject is a topic, a partition or a producer.
+//! Guarantees about the records in the final logs. The subject is a topic, a partition or a producer.
 
 use retrial_history::{Outcome, ProgramEvent, RecordId};
 use retrial_model::{Acked, Model, is_part_of, may_remove, tombstone_removal};
@@ -14,7 +14,7 @@ fn concerns(of: &str, id: &RecordId, partition: &TopicPartition) -> bool {
     is_part_of(&id.producer, of) || Model::is_of(partition, of)
 }
 
-/// Returns the subject's records in the logs at the end, each with its key.
+/// Returns the subject's records in the final logs, each with its key.
 fn logged<'a>(
     model: &'a Model<'a>,
     of: &'a str,
@@ -27,15 +27,16 @@ fn logged<'a>(
     })
 }
 
-/// `acked-records-survive`: every acknowledged record is in the log at the end, at its offset.
+/// `acked-records-survive`: every acknowledged record is in the final log, at its offset.
 ///
-/// *Examines* every acknowledgement. A deletion is a loss too if it came before `retention.ms` had passed, or took more than
-/// an operator had named. In a partition without a leader, a record is lost if all of its disks were wiped.
+/// *Examines* every acknowledgement. A deletion also counts as a loss if it happened before `retention.ms` had elapsed,
+/// or went beyond the offset that an operator requested. In a partition without a leader, a record is lost if the disks
+/// of all its replicas were wiped.
 ///
 /// *Excludes* `acks-zero`, `deleted-by-policy`, `after-read-back`, and the records that compaction may remove:
 /// `superseded-by-compaction`, `tombstone-expired`, `uncommitted-transaction`.
 ///
-/// *Does not check* the copies on followers, nor whether a record's transaction is committed.
+/// *Does not check* the copies on followers, or whether a record's transaction is committed.
 pub(crate) fn acked_records_survive<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
@@ -53,7 +54,7 @@ pub(crate) fn acked_records_survive<'a>(model: &'a Model<'a>, of: &'a str) -> Ch
     })
 }
 
-/// True if Kafka lost the record; an error if it was free to remove it.
+/// True if Kafka lost the record. Returns the exemption as an error if Kafka was not required to keep it.
 pub(crate) fn is_lost(model: &Model<'_>, acked: &Acked<'_>) -> Result<bool, Exemption> {
     if acked.offset < Offset(0) {
         return Err(Exemption::AcksZero);
@@ -79,12 +80,12 @@ pub(crate) fn is_lost(model: &Model<'_>, acked: &Acked<'_>) -> Result<bool, Exem
     }
 }
 
-/// `no-duplicate-append`: one send is at most one record in the log.
+/// `no-duplicate-append`: each send results in at most one record in the log.
 ///
-/// *Examines* every record in the logs at the end. The wire cannot tell a real program's own resend from one of its
-/// library, so there two committed attempts at a record are a duplicate too.
+/// *Examines* every record in the final logs. On the wire, a real program's own resend cannot be distinguished from one
+/// by its client library, so for real programs two committed attempts at a record are also a duplicate.
 ///
-/// *Excludes* `application-resend`. *Does not check* copies that the log no longer has.
+/// *Excludes* `application-resend`. *Does not check* copies that are no longer in the log.
 pub(crate) fn no_duplicate_append<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
@@ -112,13 +113,13 @@ pub(crate) fn no_duplicate_append<'a>(model: &'a Model<'a>, of: &'a str) -> Chec
     })
 }
 
-/// `partition-order`: in each partition a producer's records are in the order in which they were first sent.
+/// `partition-order`: in each partition, a producer's records are in the order in which they were first sent.
 ///
-/// *Examines* the first copy of every record in the logs at the end. Also each record of a simulated idempotent producer
-/// that is missing from a complete log: no later one may have been acknowledged before it was given up.
+/// *Examines* the first copy of every record in the final logs. It also examines each record of a simulated idempotent
+/// producer that is missing from a complete log: no later record may have been acknowledged before its send failed.
 ///
-/// *Does not check* the order between producers, nor gaps of real programs: the wire does not show when a library gives a
-/// record up.
+/// *Does not check* the order between producers, or gaps in a real program's records: the wire does not show when a
+/// client library abandons a record.
 pub(crate) fn partition_order<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     Check::at_end(model, || in_send_order(model, of, false).with(sequence_gaps(model, of)))
 }
@@ -178,10 +179,10 @@ fn sequence_gaps<'a>(model: &'a Model<'a>, of: &'a str) -> Vec<SequenceGap<'a>> 
     gaps.collect()
 }
 
-/// `key-order`: the records of a key are in one partition of their topic, each producer's in the order in which they were
-/// first sent.
+/// `key-order`: the records of a key are in one partition of their topic, each producer's in the order in which they
+/// were first sent.
 ///
-/// *Examines* every record with a key in the logs at the end. *Does not check* the order between producers.
+/// *Examines* every record with a key in the final logs. *Does not check* the order between producers.
 pub(crate) fn key_order<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();

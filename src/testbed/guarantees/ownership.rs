@@ -1,4 +1,4 @@
-//! The members that own a group's partitions, and what a rebalance does to them.
+//! Guarantees about partition ownership in a group, and about rebalances.
 
 use retrial_history::{ClientEvent, Event, EventId, GroupChange, OffsetReach, Outcome};
 use retrial_history::{RemovalReason, TrialEvent};
@@ -10,16 +10,16 @@ use crate::anomalies::{AssignedTwice, NeedlessStop, OwnedTwice, RevokedLate};
 use crate::anomalies::{StaticRebalance, ZombieCommit};
 use crate::check::Check;
 
-/// `one-owner`: in each generation a partition has one owner.
+/// `one-owner`: in each generation, a partition has one owner.
 ///
-/// *Examines* each partition in each assignment of a coordinator, where a member of KIP-848 owns a partition until it has
-/// revoked it, and in each assignment that a member received. In a classic group a member of a generation must also have
-/// revoked a partition before that generation gives it to another (KIP-429).
+/// *Examines* each partition in each assignment that a coordinator made, and in each assignment that a member received.
+/// With KIP-848 a member owns a partition until it has revoked it. In a classic group, a member of a generation must
+/// also have revoked a partition before that generation assigns it to another member (KIP-429).
 ///
 /// *Excludes* `static-member-absent`.
 ///
-/// *Does not check* when a real program revokes a partition, which the wire does not show, nor members of older generations
-/// that still work: `zombies-cannot-commit` fences those.
+/// *Does not check* when a real program revokes a partition, which the wire does not show, or members of older
+/// generations that are still processing: `zombies-cannot-commit` covers those.
 pub(crate) fn one_owner<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let log = model.group(group);
     let mut check = Check::default();
@@ -92,7 +92,7 @@ fn late_revocations<'a>(
             .owners
             .iter()
             .find(|(it, owner)| it == partition && *owner != revoked.node)?;
-        // It was a member of that generation only if it goes on to receive its part of it.
+        // It was a member of that generation only if it later receives its assignment for it.
         let join = log
             .joins
             .iter()
@@ -114,10 +114,10 @@ fn late_revocations<'a>(
     late
 }
 
-/// `zombies-cannot-commit`: a member cannot commit for a partition that it still takes for its own, once a member of a later
-/// generation has joined with that partition.
+/// `zombies-cannot-commit`: a member cannot commit for a partition that it still believes it owns, once a member of a
+/// later generation has joined with that partition.
 ///
-/// *Examines* every commit that ended. *Excludes* `empty-group`. *Does not check* offsets in transactions.
+/// *Examines* every commit that returned. *Excludes* `empty-group`. *Does not check* offsets in transactions.
 pub(crate) fn losers_cannot_commit<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let mut zombies = Vec::new();
@@ -140,7 +140,8 @@ pub(crate) fn losers_cannot_commit<'a>(model: &'a Model<'a>, group: &'a str) -> 
     check.with(zombies)
 }
 
-/// Returns a partition of the commit that its member had lost unawares, with its own last join and that of the winner.
+/// Returns a partition of the commit that the member had lost without noticing, with the member's last join and the new
+/// owner's.
 fn lost_partition<'a>(
     model: &'a Model<'a>,
     group: &str,
@@ -160,11 +161,12 @@ fn lost_partition<'a>(
     })
 }
 
-/// `only-moved-partitions-stop`: in a rebalance a member revokes only the partitions that it does not keep. The eager
-/// protocol does not promise this.
+/// `only-moved-partitions-stop`: in a rebalance, a member revokes only the partitions that it does not keep. The eager
+/// protocol does not guarantee this.
 ///
-/// *Examines* each time that a partition got its next holder. It is a violation if that is the same process, which had
-/// revoked it while the coordinator still assigned it there, and had stayed in the group.
+/// *Examines* each time that a member acquired a partition that had an owner before. It is a violation if the same
+/// process had revoked the partition while the coordinator still assigned it to that member, and had stayed in the
+/// group.
 pub(crate) fn only_moved_partitions_stop<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let mut needless = Vec::new();
@@ -195,8 +197,8 @@ fn needless_stop<'a>(
     (is_own && !has_left).then_some(NeedlessStop { partition, revoked, next })
 }
 
-/// `static-members-keep-partitions`: a static member that restarts within its session gets the same generation and
-/// partitions again (KIP-345).
+/// `static-members-keep-partitions`: a static member that restarts within its session timeout gets the same generation
+/// and partitions again (KIP-345).
 ///
 /// *Examines* each restart between two joins of such a member. *Excludes* `disturbed-restart`.
 pub(crate) fn static_members_keep_partitions<'a>(
@@ -244,7 +246,7 @@ fn is_disturbed(
     };
     let window = before.id.min(*since)..after.id;
     let setup = &model.history.setup;
-    // A rolling deploy reaches this member some time after its step.
+    // A rolling deployment reaches this member some time after the step fires.
     let started = model.stops(&stop.node).rfind(|(it, _)| *it < stop.id).map(|(it, _)| it);
     let deploys = started.unwrap_or_default().min(window.start)..window.end;
     let is_deployed = model.steps.iter().any(|event| {
@@ -257,7 +259,7 @@ fn is_disturbed(
         it.assigned.now().is_some() && window.contains(&it.created())
             || it.deleted_before(window.end).is_some_and(|deleted| window.contains(&deleted))
     });
-    // The moment at which the coordinator last handled this restart.
+    // The time at which the coordinator last handled this restart.
     let mut own = None;
     let mut decisions = model.group(group).decisions.iter().filter(|it| window.contains(&it.id));
     let has_changed = decisions.any(|event| match model.decided(event, group) {

@@ -1,4 +1,4 @@
-//! The committed offsets of a group, and whether it gets to the end.
+//! Guarantees about a group's committed offsets, and about its progress to the end of the log.
 
 use retrial_history::{ClientEvent, Event, EventId, GroupChange, OUT_OF_RANGE, PositionReason};
 use retrial_model::Model;
@@ -10,12 +10,13 @@ use crate::check::{Check, Unknown};
 
 /// `positions-follow-commits`: each member starts at the group's last accepted commit, and only members commit.
 ///
-/// *Examines* each position that a member takes from its coordinator or from `auto.offset.reset`. It must be the commit
-/// that was in force when the member joined, or one accepted since. Also each accepted commit, whose client must be a member.
+/// *Examines* each position that a member gets from its coordinator or from `auto.offset.reset`. It must be the commit
+/// that was in effect when the member joined, or one accepted since. It also examines each accepted commit, whose
+/// client must be a member.
 ///
 /// *Excludes* `application-seek`, `offset-out-of-range`, `commit-in-doubt` and `empty-group`.
 ///
-/// *Does not check* positions after a truncation, which KIP-320 sets.
+/// *Does not check* positions after a log truncation, which are set according to KIP-320.
 pub(crate) fn positions_follow_commits<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let mut foreign = Vec::new();
@@ -62,7 +63,7 @@ fn missed_commit<'a>(
     {
         return Err(Exemption::OffsetOutOfRange);
     }
-    // The commits since the member asked, and the last one before that.
+    // The commits since the member could have fetched its offset, and the last one before that.
     let mut current: Vec<(EventId, Offset)> = Vec::new();
     for commit in model.accepted_commits(group, partition, position.id).rev() {
         current.push(commit);
@@ -91,7 +92,7 @@ fn missed_commit<'a>(
     }))
 }
 
-/// Returns the accepted commits for a topic or partition that are not in force at the end.
+/// Returns the accepted commits for a topic or partition that are not in effect at the end.
 pub(crate) fn lost_final_commits<'a>(
     model: &'a Model<'a>,
     of: &str,
@@ -114,11 +115,11 @@ pub(crate) fn lost_final_commits<'a>(
 
 /// `lag-drains`: after all faults have ended, the group has committed every readable record of its topics.
 ///
-/// *Examines* each partition's log at the end. A group without a commit has reached the offset at which it last started; a
-/// share group, the first record that is not accepted, rejected or archived. If the trial stopped waiting for the group, a
-/// lag is unknown.
+/// *Examines* the final log of each partition. For a group without a commit, its progress is the offset at which it
+/// last started. For a share group it is the first record that is not accepted, rejected or archived. If the trial
+/// stopped waiting for the group, any remaining lag makes the verdict unknown.
 ///
-/// *Does not check* that the records were processed, nor how long it took.
+/// *Does not check* that the records were processed, or how long it took.
 pub(crate) fn lag_drains<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         if reads_alone(model, group) {
@@ -164,7 +165,7 @@ fn reached(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Option
 
 /// `group-settles`: after all faults have ended, the group is `Stable`, or has no members.
 ///
-/// *Examines* its state at the end. *Does not check* that every partition has an owner: `lag-drains` shows that.
+/// *Examines* the group's final state. *Does not check* that every partition has an owner: `lag-drains` shows that.
 pub(crate) fn group_settles<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let Some((event, state)) = model.final_states.get(group).copied() else {

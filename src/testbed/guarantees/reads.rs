@@ -1,4 +1,4 @@
-//! The records that polls return.
+//! Guarantees about the records that polls return.
 
 use retrial_history::{ClientEvent, Delivery, Event, EventId, PositionReason, RecordId};
 use retrial_model::{Acked, Model, may_remove};
@@ -10,7 +10,8 @@ use crate::anomalies::{Logged, OffsetReused, Place, ReadVanished, Rewound, Skipp
 use crate::anomalies::{StartedPast, Survival};
 use crate::{check::Check, progress, required};
 
-/// A delivery with its poll, and the position that its consumer had had since an event, if any.
+/// A poll, a record that it returned, and the consumer's position before it, if any, with the event that set that
+/// position.
 type Read<'a> = (&'a Event, &'a Delivery, Option<(Offset, EventId)>);
 
 fn reads<'a>(model: &'a Model<'a>, group: &'a str) -> impl Iterator<Item = Read<'a>> {
@@ -27,9 +28,9 @@ fn reads<'a>(model: &'a Model<'a>, group: &'a str) -> impl Iterator<Item = Read<
     })
 }
 
-/// `monotonic-polls`: a consumer gets rising offsets, until its next assignment, reset or seek.
+/// `monotonic-polls`: a consumer receives increasing offsets, until its next assignment, reset or seek.
 ///
-/// *Examines* every delivered record against its consumer's position. *Does not check* where a position begins:
+/// *Examines* every delivered record against its consumer's position. *Does not check* where a position starts:
 /// `positions-follow-commits` does.
 pub(crate) fn monotone_polls<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
@@ -44,12 +45,12 @@ pub(crate) fn monotone_polls<'a>(model: &'a Model<'a>, group: &'a str) -> Check<
 
 /// `no-skip`: the group skips no record.
 ///
-/// *Examines* every delivered record for a gap before it in which the log has readable records, and every
-/// [required](required::records) record that the group never received although a member started after it.
+/// *Examines* every delivered record for a preceding gap in which the log has readable records, and every
+/// [required](required::records) record that the group never received although a member started past it.
 ///
 /// *Excludes* `application-seek`.
 ///
-/// *Does not check* records that Kafka lost, nor those that the group has not reached: `processed-at-least-once` does.
+/// *Does not check* records that Kafka lost, or those that the group has not reached: `processed-at-least-once` does.
 pub(crate) fn no_skip<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
@@ -100,12 +101,13 @@ fn starts_after(position: &Event, record: Offset) -> Option<PositionReason> {
     }
 }
 
-/// `offsets-agree`: all clients see the same record at an offset, and committed offsets stay.
+/// `offsets-agree`: all clients see the same record at an offset, and committed offsets are not lost.
 ///
-/// *Examines* every acknowledgement, delivery and record of the final log in a topic or partition; a recreated topic has
-/// offsets of its own. Also each group's committed offset at the end, which must be the last one that was accepted.
+/// *Examines* every acknowledgement, delivery and record of the final log in a topic or partition; a recreated topic
+/// has its own offsets. It also examines each group's final committed offset, which must be the last one that was
+/// accepted.
 ///
-/// *Excludes* `commit-in-doubt`. *Does not check* that the log still has a record: `acked-records-survive` does.
+/// *Excludes* `commit-in-doubt`. *Does not check* that a record is still in the log: `acked-records-survive` does.
 pub(crate) fn offsets_agree<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     let mut sightings: Vec<(EventId, Place<'_>, &RecordId)> = Vec::new();
     sightings.extend(model.acked.iter().map(|it| (it.event, (it.partition, it.offset), it.record)));
@@ -140,10 +142,11 @@ pub(crate) fn offsets_agree<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> 
     check.with(reused).with(lost)
 }
 
-/// `committed-reads-stable`: a record that the group has read stays in the log, and no offset returns two records.
+/// `committed-reads-stable`: a record that the group has read stays in the log, and no offset returns two different
+/// records.
 ///
 /// *Examines* every delivered record. *Excludes* `deleted-by-policy` and `superseded-by-compaction`. The broker's
-/// invariants add that no read was above the high watermark.
+/// invariants also check that no read was above the high watermark.
 pub(crate) fn committed_reads_stable<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();

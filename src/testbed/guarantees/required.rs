@@ -1,4 +1,4 @@
-//! Defines which records a group must do.
+//! Defines which records a group must process.
 
 use retrial_history::{Fate, TransactionResult};
 use retrial_model::{Acked, Model, has_old_value, tombstone_removal};
@@ -7,15 +7,16 @@ use retrial_types::Offset;
 
 use crate::anomalies::{Required, Survival};
 
-/// Returns each acknowledged record of the group's topics: as required, or with the exemption that leaves it out.
+/// Returns each acknowledged record of the group's topics, either as required or with the exemption that excludes it.
 ///
-/// A record stays required if Kafka lost it, and if it was deleted after the group had begun to read: its producer was
-/// promised it, and the group never saw it.
+/// A record remains required if Kafka lost it, or if it was deleted after the group had started reading: the producer
+/// received an acknowledgement, and the group never saw the record.
 ///
 /// *Excludes* `acks-zero`, `outside-assignment`, `copy-in-retry-topic`, `superseded-by-compaction`, `tombstone-expired`
-/// (unless the group has an older value of the key), `uncommitted-transaction`, `deleted-before-start` and `after-read-back`.
+/// (unless the group has an older value of the key), `uncommitted-transaction`, `deleted-before-start` and
+/// `after-read-back`.
 ///
-/// *Does not check* records whose producer got no acknowledgement, even if they are in the log.
+/// *Does not check* records whose producer received no acknowledgement, even if they are in the log.
 pub(crate) fn records<'a>(
     model: &'a Model<'a>,
     group: &'a str,
@@ -64,7 +65,7 @@ fn survival(model: &Model<'_>, group: &str, acked: &Acked<'_>) -> Result<Surviva
     }
 }
 
-/// A record of a transaction is required if the log has committed it, or if its producer was told so.
+/// A transactional record is required if it is committed in the log, or if the producer's commit succeeded.
 fn of_logged(model: &Model<'_>, acked: &Acked<'_>) -> Result<Survival, Exemption> {
     let fate = match model.fates.of_record(acked.partition, acked.offset) {
         None | Some(Fate::Committed) => return Ok(Survival::InLog),

@@ -6,7 +6,7 @@ use retrial_model::Model;
 use crate::anomalies::{LockedTwice, Redelivered};
 use crate::check::{Check, Unknown};
 
-/// `one-lock-holder`: a leader locks a record for one member at a time, and no more often than `share.delivery.count.limit`.
+/// `one-lock-holder`: a leader locks a record for one member at a time, and at most `share.delivery.count.limit` times.
 ///
 /// *Examines* every lock of every record. *Does not check* locks of different leaders against each other: locks are not
 /// durable, so a new leader knows none of its predecessor's.
@@ -29,7 +29,8 @@ pub(crate) fn one_holder<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> 
     check.with(twice)
 }
 
-/// `acknowledged-is-final`: no record is delivered again after a member was told that it is accepted or rejected.
+/// `acknowledged-is-final`: no record is delivered again after a member has received confirmation that it is accepted
+/// or rejected.
 ///
 /// *Examines* every record with such a confirmation. *Does not check* acknowledgements whose outcome is unknown.
 pub(crate) fn acknowledged_is_final<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {

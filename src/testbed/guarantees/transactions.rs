@@ -1,6 +1,7 @@
-//! Transactions: what a program did between `beginTransaction()` and the end of its call to commit or abort.
+//! Guarantees about transactions. A transaction is what a program did from `beginTransaction()` until its call to
+//! commit or abort returned.
 //!
-//! A record *counts* if consumers with `read_committed` get it from the log at the end.
+//! A record is *visible* if a `read_committed` consumer would receive it from the final log.
 
 use retrial_history::{EventId, Fate, RecordId};
 use retrial_model::{Model, Promise, Transaction, is_part_of};
@@ -12,12 +13,15 @@ use crate::anomalies::{AbortedCounts, CommittedWithFailure, Cycle, Dirty, DirtyR
 use crate::anomalies::{Place, StuckStableOffset, Torn, TransactionOvertaken};
 use crate::check::Check;
 
-/// `transactions-atomic`: a transaction counts with all of its records or with none, as its program was told.
+/// `transactions-atomic`: either all records of a transaction are visible to `read_committed` consumers or none is, in
+/// agreement with the outcome that was reported to its program.
 ///
-/// *Examines* each transaction with a record, of a producer or a group, or that wrote to a topic. One whose program never
-/// asked to commit it must not count. One whose commit got no response may count or not.
+/// *Examines* each transaction with at least one record that belongs to the producer or group, or that wrote to the
+/// topic. If the program never requested the commit, the transaction must not be visible. If the commit got no
+/// response, either outcome is allowed.
 ///
-/// *Excludes* records as `acked-records-survive` does. *Does not check* its offsets: `effect-exactly-once` shows those.
+/// *Excludes* the same records as `acked-records-survive`. *Does not check* the transaction's offsets:
+/// `effect-exactly-once` covers those.
 pub(crate) fn transactions_atomic<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
@@ -68,24 +72,24 @@ fn concerns(model: &Model<'_>, transaction: &Transaction<'_>, of: &str) -> bool 
         || places.any(|(partition, _)| Model::is_of(partition, of))
 }
 
-/// Returns the event by which a client gave up a record. For a real program that counts only if the record is in no log.
+/// Returns the event at which the send failed. For a real program this counts only if the record is in no log.
 fn given_up(model: &Model<'_>, record: &RecordId) -> Option<EventId> {
     model
         .given_up(record)
         .filter(|_| !model.is_program(&record.producer) || !model.is_logged(record))
 }
 
-/// Returns the place of an acknowledged record that its log has lost.
+/// Returns the location of an acknowledged record that its log has lost.
 fn lost<'a>(model: &'a Model<'a>, record: &RecordId, check: &mut Check<'a>) -> Option<Place<'a>> {
     let acked = model.ack_of(record).filter(|it| !model.is_leaderless(it.partition))?;
     let is_lost = crate::logs::is_lost(model, &acked).inspect_err(|it| check.exclude(*it)).ok()?;
     is_lost.then_some((acked.partition, acked.offset))
 }
 
-/// `read-committed`: the group gets no record of a transaction that is aborted or still open.
+/// `read-committed`: the group receives no record of a transaction that is aborted or still open.
 ///
-/// *Examines* every delivered record of a transaction. *Does not check* a delivery between the program's request to commit and
-/// the marker, if the transaction is then committed.
+/// *Examines* every delivered record of a transaction. *Does not check* a delivery between the program's request to
+/// commit and the marker, if the transaction is then committed.
 pub(crate) fn read_committed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
@@ -95,7 +99,7 @@ pub(crate) fn read_committed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<
             let Some(transaction) = model.transactions.of_record(id) else { continue };
             check.checked += 1;
             let place = (&record.partition, record.offset);
-            // A truncated record has no fate.
+            // A truncated record has no transaction outcome.
             let is_there = model.transactions.places(id).contains(&place);
             let state = match model.fates.of_record(place.0, place.1).filter(|_| is_there) {
                 Some(Fate::Aborted) => Dirty::Aborted,
@@ -117,10 +121,10 @@ pub(crate) fn read_committed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<
     })
 }
 
-/// `transactions-in-order`: in each partition the transactions of one `transactional.id` follow each other in the order in
-/// which they began.
+/// `transactions-in-order`: in each partition the transactions of one `transactional.id` follow each other in the order
+/// in which they began.
 ///
-/// *Examines* every record of a transaction in the logs at the end, committed or not.
+/// *Examines* every record of a transaction in the final logs, committed or not.
 pub(crate) fn transactions_in_order<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
@@ -148,7 +152,7 @@ pub(crate) fn transactions_in_order<'a>(model: &'a Model<'a>, of: &'a str) -> Ch
     })
 }
 
-/// Excludes an open transaction whose program was still busy with it while the logs were read back.
+/// Excludes an open transaction that its program was still using while the logs were read back.
 fn unless_ongoing<'a>(model: &Model<'_>, place: Place<'a>) -> Result<Place<'a>, Exemption> {
     let is_ongoing = model.logs.get(place.0).is_some_and(|log| place.1 >= log.end)
         || model.transaction_at(place.0, place.1).is_some_and(|it| it.over > model.read_back);
@@ -157,7 +161,7 @@ fn unless_ongoing<'a>(model: &Model<'_>, place: Place<'a>) -> Result<Place<'a>, 
 
 /// `no-hanging-transaction`: after all faults have ended, a marker follows every batch of a transaction.
 ///
-/// *Examines* every such batch in the logs at the end. *Excludes* `after-read-back`.
+/// *Examines* every such batch in the final logs. *Excludes* `after-read-back`.
 pub(crate) fn no_hanging_transaction<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
@@ -196,12 +200,14 @@ pub(crate) fn last_stable_offset_advances<'a>(model: &'a Model<'a>, of: &'a str)
     })
 }
 
-/// The transactions that depend directly on each one, by their position in the list of all.
+/// The dependency graph: for each transaction, those that depend directly on it. Nodes are indexes into the list of all
+/// transactions.
 type Graph = SortedMap<usize, SortedSet<usize>>;
 
-/// `no-read-cycle`: no transactions got records of each other, directly or through others (G1c in `jepsen.tests.kafka`).
+/// `no-read-cycle`: no two transactions read each other's records, directly or transitively (G1c in
+/// `jepsen.tests.kafka`).
 ///
-/// *Examines* each pair of which one received a record of the other.
+/// *Examines* each pair of transactions in which one received a record of the other.
 pub(crate) fn no_read_cycle<'a>(model: &'a Model<'a>) -> Check<'a> {
     let mut graph = Graph::new();
     for (reader, transaction) in model.transactions.all.iter().enumerate() {
@@ -213,9 +219,9 @@ pub(crate) fn no_read_cycle<'a>(model: &'a Model<'a>) -> Check<'a> {
     acyclic(model, &graph, true)
 }
 
-/// `no-write-cycle`: no transactions wrote to two partitions in opposite orders (G0). Kafka does not promise this.
+/// `no-write-cycle`: no transactions wrote to two partitions in opposite orders (G0). Kafka does not guarantee this.
 ///
-/// *Examines* each pair whose committed records are neighbours in a log.
+/// *Examines* each pair of transactions whose committed records are adjacent in a log.
 pub(crate) fn no_write_cycle<'a>(model: &'a Model<'a>) -> Check<'a> {
     Check::at_end(model, || {
         let mut graph = Graph::new();
@@ -260,7 +266,7 @@ fn cycle(graph: &Graph) -> Option<Vec<usize>> {
             }
         }
     }
-    // Each one that is left waits for another that is left. Backwards, they lead into a cycle.
+    // Every remaining node has a remaining predecessor, so following predecessors must lead into a cycle.
     let mut path = vec![*waits.keys().next()?];
     loop {
         let last = path.last()?;

@@ -1,4 +1,4 @@
-//! The order in which a group receives and does its records.
+//! Guarantees about the order in which a group receives and completes records.
 
 use retrial_history::EventId;
 use retrial_model::{Model, Seen};
@@ -8,22 +8,22 @@ use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 use crate::anomalies::{DeliveredOutOfOrder, DoneOutOfOrder, Logged};
 use crate::check::Check;
 
-/// The first time that a record was done. Those of one partition and one `line` must be in the order of their offsets.
+/// The first completion of a record. Completions with the same partition and `line` must be in offset order.
 struct Done<'a> {
     record: Seen<'a>,
     event: EventId,
     line: (Option<&'a str>, usize),
 }
 
-/// `effects-in-key-order`: the records of each key have their effects in the order of their offsets.
+/// `effects-in-key-order`: the effects of the records of each key happen in offset order.
 ///
-/// *Examines* the first effect of each kind for every piece of work with a key; without effects, its first processing. Work
-/// that went through a retry topic keeps the place of its original record.
+/// *Examines* the first effect of each kind for every piece of work with a key; in a group without effects, its first
+/// processing. Work that went through a retry topic keeps the offset of its original record.
 ///
 /// *Excludes* `lost-by-kafka`.
 ///
 /// *Does not check* repetitions (`effect-at-most-once` does), alternative effects, a key in several partitions
-/// (`key-order` does), nor the order in which output records are appended.
+/// (`key-order` does), or the order in which output records are appended.
 pub(crate) fn effects_in_key_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let has_effects =
         model.history.setup.groups.get(group).is_some_and(|it| it.effect != EffectKind::None);
@@ -50,10 +50,10 @@ pub(crate) fn effects_in_key_order<'a>(model: &'a Model<'a>, group: &'a str) -> 
     in_order(model, all)
 }
 
-/// `processed-in-order`: the records of each partition are finished in the order of their offsets.
+/// `processed-in-order`: the records of each partition are finished in offset order.
 ///
-/// *Examines* the first time that a handler finished the record at each offset. *Excludes* `lost-by-kafka`. *Does not check*
-/// repetitions.
+/// *Examines* the first time that a handler finished the record at each offset. *Excludes* `lost-by-kafka`. *Does not
+/// check* repetitions.
 pub(crate) fn processed_in_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let all = model.ledgers.seen_by(group).filter_map(|record| {
         Some(Done { record, event: *record.entry.processed.first()?, line: (None, 0) })
@@ -86,8 +86,8 @@ fn in_order<'a>(model: &'a Model<'a>, mut all: Vec<Done<'a>>) -> Check<'a> {
     check.with(late)
 }
 
-/// `topic-order`: a group receives each producer's records in the order in which they were first sent, whatever their
-/// partition. Kafka does not promise this.
+/// `topic-order`: a group receives each producer's records in the order in which they were first sent, across all
+/// partitions. Kafka does not guarantee this.
 ///
 /// *Examines* the first delivery of every record. *Does not check* the order between producers.
 pub(crate) fn topic_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {

@@ -1,4 +1,4 @@
-//! Whether Kafka accepts the records of a producer.
+//! The guarantee that Kafka accepts a producer's records.
 
 use retrial_history::{Event, Outcome, ProgramEvent, RecordId};
 use retrial_model::{Model, Promise, Transaction, machine_of};
@@ -8,17 +8,17 @@ use retrial_types::SortedSet;
 use crate::anomalies::{AbortedUnasked, NeverSent, NotStarted, SendFailed};
 use crate::check::{Check, Unknown};
 
-/// `writes-accepted`: every send is acknowledged, and every transaction that the program asks to commit is committed.
+/// `writes-accepted`: every send is acknowledged, and every transaction whose commit the program requests is committed.
 ///
-/// *Examines* every send. It is a violation if the client gave it up, if the program ended while its client still had it, or
-/// if its transaction was aborted unasked and it was not sent again. So is a last `initTransactions()` that failed. The
-/// verdict is unknown if the trial stopped waiting for a real producer.
+/// *Examines* every send. It is a violation if the send failed, if the program ended while the record was still in its
+/// client, or if its transaction was aborted without the program requesting it and the record was not sent again. It is
+/// also a violation if the last `initTransactions()` failed. The verdict is unknown if the trial stopped waiting for a
+/// real producer.
 ///
 /// *Excludes* `aborted-by-program` and `append-unconfirmed`.
 ///
-/// *Does not check* records that a real program's library drops before they leave it (skipped sequence numbers make the
-/// verdict unknown), nor aborted transactions of a group's
-/// members, which do that work again.
+/// *Does not check* records that a real program's client library drops before sending them (skipped sequence numbers
+/// make the verdict unknown), or aborted transactions of group members, which repeat that work.
 pub(crate) fn writes_accepted<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     let senders = model.history.setup.producers.keys();
     let all = senders.chain(model.producer_events.keys().copied()).map(|name| &**name);
@@ -73,7 +73,8 @@ fn events_of<'a>(model: &'a Model<'a>, producer: &str) -> &'a [&'a Event] {
     all.find(|(node, _)| ****node == *producer).map_or(&[], |(_, events)| events)
 }
 
-/// True if the program asked to commit it or died before it could ask, and none of its records counts.
+/// True if none of the transaction's records is visible, although the program requested the commit or died before it
+/// could.
 fn is_aborted_unasked(model: &Model<'_>, transaction: &Transaction<'_>) -> bool {
     let has_died =
         transaction.told.is_none() && model.history.event(transaction.over).kind.is_stop();
@@ -97,7 +98,7 @@ fn not_started<'a>(model: &'a Model<'a>, producer: &str) -> Option<NotStarted<'a
     }
 }
 
-/// Returns the records outside of transactions that have no outcome and are in no log, although their program has ended.
+/// Returns the non-transactional records that have no outcome and are in no log, although their program has ended.
 fn never_sent<'a>(
     model: &'a Model<'a>,
     producer: &str,

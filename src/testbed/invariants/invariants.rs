@@ -1,4 +1,4 @@
-//! Runs all checks on one history, and answers the questions of the checker.
+//! Runs all checks on one history, and provides their results to the checker.
 
 use std::{cell::OnceCell, sync::Arc};
 
@@ -77,7 +77,8 @@ impl<'a> Invariants<'a> {
     /// Checks that no broker, coordinator or simulated client violated the protocol.
     pub fn protocol(&self, model: &Model<'_>) -> ProtocolReport {
         let protocol = self.checked(model);
-        // A trial that did not stall leaves its end to the guarantees, unless they ask for a cause.
+        // If the trial did not stall, its final state is left to the guarantees, and these violations serve only as
+        // root causes.
         let at_end = protocol.at_end.iter().filter(|_| model.stood_still.is_some());
         let findings = protocol.in_events.iter().chain(at_end);
         let first = findings.clone().filter(|it| it.exemption.is_none()).min_by_key(|it| it.at);
@@ -90,8 +91,8 @@ impl<'a> Invariants<'a> {
         ProtocolReport { examined: protocol.examined, violation, exempted }
     }
 
-    /// Returns the first protocol violation that came before this violation of a guarantee of `of`, and is in its partition and
-    /// its group. Without it a bug of Kafka would be blamed on a setting, a fault or the application.
+    /// Returns the earliest protocol violation that precedes this violation of a guarantee of `of`, in the same
+    /// partition and group. Without this, a bug in Kafka would be blamed on a setting, a fault or the application.
     pub fn root_of(
         &self,
         model: &Model<'_>,

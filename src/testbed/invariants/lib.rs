@@ -1,17 +1,21 @@
-//! The self-test of Retrial's own brokers and simulated clients: rules that Kafka keeps whatever the application does.
+//! The self-test of Retrial's own brokers and simulated clients: invariants that Kafka maintains whatever the
+//! application does.
 //!
 //! | module | checks | a violation |
 //! |---|---|---|
 //! | `replicas` | replication and the quorum, at each event | ends the trial as broken |
-//! | `protocol` | coordinators, responses, polls and the logs at the end | violates `protocol-conformance`, and is the cause of what follows |
-//! | `protocol/hangs` | that a trial which stalls has a reason to | ends the trial without progress |
+//! | `protocol` | coordinators, responses, polls and the final logs | violates `protocol-conformance`, and is the cause of what follows |
+//! | `protocol/hangs` | that a stalled trial has a reason to stall | ends the trial without progress |
 //!
-//! Everything is decided from the model; no cause and no other verdict has a say. The checks stay on beside real programs,
-//! historical behaviours and Apache Kafka. Where Kafka itself does not keep a rule, a named
-//! [`Exemption`](retrial_plan::Exemption) waives single violations, and each use is counted.
+//! `invariants` is the entry point, `exemptions` decides where the shared exemptions apply, and `violation` defines
+//! violations and their evidence.
 //!
-//! Not checked: offsets across the recreation of a topic, the high watermarks and epochs of a partition with a single replica,
-//! and batches that compaction has rewritten or a leader has deleted.
+//! Everything is decided from the model, independently of diagnosis and of other verdicts. The checks stay enabled with
+//! real programs, historical bugs and Apache Kafka. Where Kafka itself does not maintain an invariant, a named
+//! [`Exemption`](retrial_plan::Exemption) waives individual violations, and each use is counted.
+//!
+//! Not checked: offsets across the recreation of a topic, the high watermarks and epochs of a partition with a single
+//! replica, and batches that compaction has rewritten or a leader has deleted.
 
 mod exemptions;
 mod invariants;

@@ -1,4 +1,4 @@
-//! Shows each exemption on a hand-written history, beside a twin just outside of its scope.
+//! Tests each exemption on a hand-written history, and on a variant just outside its scope.
 
 use retrial_model::Model;
 use retrial_plan::{Cause, Exemption};

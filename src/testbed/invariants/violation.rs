@@ -87,12 +87,12 @@ impl From<Cause> for Reason {
     }
 }
 
-/// Returns a record's place, which sentences show as `orders-0@2`.
+/// Returns a record's location, which is displayed as `orders-0@2`.
 pub fn at(partition: &TopicPartition, offset: Offset) -> RecordAt {
     RecordAt { partition: partition.clone(), offset }
 }
 
-/// Violations grouped by a common key. The first of a group gives its chain of events; the others add their records.
+/// Violations grouped by a common key. The first of a group supplies the evidence; the others add their records.
 pub struct Breaches<K>(SortedMap<K, (Violation, u64)>);
 
 impl<K: Ord> Breaches<K> {

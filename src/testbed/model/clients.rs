@@ -1,4 +1,4 @@
-//! The names of clients. A further producer or group in the process of a real program is named `MACHINE+NAME`.
+//! Client names. An additional producer or group in the process of a real program is named `MACHINE+NAME`.
 
 /// Returns the machine of a client.
 pub fn machine_of(client: &str) -> &str {

@@ -14,14 +14,14 @@ pub fn may_remove(model: &Model<'_>, acked: &Acked<'_>) -> bool {
         || is_cleaned_abort(model, acked)
 }
 
-/// True if the record's transaction may be aborted, and a compaction has passed over it.
+/// True if the record's transaction may be aborted, and a compaction has covered its offset.
 fn is_cleaned_abort(model: &Model<'_>, acked: &Acked<'_>) -> bool {
     model.transactions.may_be_aborted(acked.record)
         && model.cleanings.iter().any(|event| covers(event, acked))
 }
 
-/// Returns the first compaction that could remove the record, if it is a tombstone: a log's first compaction with it
-/// begins its `delete.retention.ms`.
+/// If the record is a tombstone, returns the first compaction that could remove it. `delete.retention.ms` starts with
+/// the first compaction that covers the tombstone.
 pub fn tombstone_removal(model: &Model<'_>, acked: &Acked<'_>) -> Option<EventId> {
     let setup = &model.history.setup;
     let is_tombstone = setup.producers.get(&acked.record.producer)?.tombstones;
@@ -35,13 +35,13 @@ pub fn tombstone_removal(model: &Model<'_>, acked: &Acked<'_>) -> Option<EventId
     covering.find(|event| Duration::from_nanos(event.at) >= ends).map(|event| event.id)
 }
 
-/// True if the event is a compaction that passed over the record.
+/// True if the event is a compaction that covered the record's offset.
 pub fn covers(event: &Event, acked: &Acked<'_>) -> bool {
     matches!(event.kind.log(), Some((partition, LogChange::Cleaned { upto }))
 if event.id > acked.event && partition == acked.partition && *upto > acked.offset)
 }
 
-/// True if the group has done an earlier record with the same key, which it must now forget.
+/// True if the group has processed an earlier record with the same key, whose value it must now delete.
 pub fn has_old_value(model: &Model<'_>, group: &str, tombstone: &Acked<'_>) -> bool {
     let Some(key) = model.key_of(tombstone.record) else { return false };
     model.acked.iter().any(|acked| {

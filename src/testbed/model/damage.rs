@@ -1,4 +1,4 @@
-//! Damage to logs on their disks, and consumers that cannot read on because of it.
+//! Corruption of logs on disk, and consumers that are blocked by it.
 
 use retrial_history::{Event, LogChange, NodeName};
 use retrial_types::{Offset, TopicPartition};
@@ -8,7 +8,7 @@ use crate::model::Model;
 /// The error of a consumer whose next batch has a wrong checksum.
 const CORRUPT: &str = "CorruptRecordException";
 
-/// Returns the first damage at or before the offset of a partition's log, on this machine if one is given.
+/// Returns the first corruption at or before the offset of a partition's log, on this machine if one is given.
 pub fn damage_before<'a>(
     model: &Model<'a>,
     partition: &TopicPartition,
@@ -22,7 +22,7 @@ pub fn damage_before<'a>(
     })
 }
 
-/// True if damage stopped a consumer at this event.
+/// True if this event is a consumer's error on a corrupt batch.
 pub fn is_stopped_by_damage(event: &Event) -> bool {
     event.kind.is_error(CORRUPT)
 }

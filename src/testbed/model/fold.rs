@@ -15,7 +15,7 @@ use crate::{groups::Commit, ledger::Output, model::Model};
 use crate::{shares::ShareGroup, transactions::Transactions};
 
 impl<'a> Model<'a> {
-    /// Folds a history.
+    /// Builds the model of a history.
     pub fn of(history: &'a History) -> Self {
         Model::with(history, Timelines::default())
     }
@@ -105,7 +105,7 @@ impl<'a> Model<'a> {
 
     fn fault_of(&self, event: &Event) -> Option<FaultKind> {
         Some(match &event.kind {
-            // A further consumer of a process stops with its machine.
+            // An additional consumer in a process stops with its machine, which is not a second fault.
             EventKind::Machine(_) if event.node.contains('+') => return None,
             EventKind::Machine(MachineEvent::Stopped { loss }) => {
                 let is_client = self.history.setup.producers.contains_key(&event.node)
@@ -287,7 +287,7 @@ impl<'a> Model<'a> {
         }
     }
 
-    /// Returns the record that a member sends by this event as the effect of another one.
+    /// Returns the output record that a member sends at this event as the effect of an input record.
     fn output_of(&self, event: &'a Event, group: &'a str) -> Option<Output<'a>> {
         let (of, record) = match event.kind.program()? {
             ProgramEvent::Observed { of, output: Some(record), .. } => (of.clone(), record),
@@ -310,7 +310,8 @@ impl<'a> Model<'a> {
         Some(Output { group, of, record, event: event.id })
     }
 
-    /// Enters each output once for each committed copy in the logs, or once if a log has deleted or compacted it.
+    /// Adds each output as an effect: once per committed copy in the logs, or once if retention or compaction has
+    /// removed it.
     fn count_outputs(&mut self, outputs: &[Output<'a>]) {
         if outputs.is_empty() {
             return;
@@ -336,7 +337,7 @@ impl<'a> Model<'a> {
         }
     }
 
-    /// True if the acknowledged record was in a topic of the same name that is deleted.
+    /// True if the acknowledgement is for an earlier topic of the same name, which has since been recreated.
     fn is_late(
         &mut self,
         event: &Event,
@@ -365,7 +366,7 @@ impl<'a> Model<'a> {
         }
     }
 
-    /// Takes the keys of a log at the end. It may have records whose producers never learnt of them.
+    /// Tracks the keys of a final log, which may contain records that were never acknowledged.
     fn take_keys(
         &mut self,
         partition: &'a TopicPartition,
@@ -392,7 +393,7 @@ impl<'a> Model<'a> {
         event: EventId,
     ) {
         let last = self.last_of_key.entry((partition, key)).or_default();
-        // A topic that was created again begins at 0.
+        // A recreated topic starts at offset 0.
         let is_other = !self.timelines.incarnations.at(partition, event).has(last.0);
         if is_other || last.1 <= offset {
             *last = (event, offset);

@@ -10,7 +10,7 @@ use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
 use crate::holdings::Holdings;
 
-/// A commit that is in force.
+/// An offset commit that took effect.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs)]
 pub struct Commit<'a> {
@@ -22,14 +22,14 @@ pub struct Commit<'a> {
     pub closing: bool,
 }
 
-/// The actions of one consumer's program, in order.
+/// What one consumer's program did, in event order.
 #[derive(Clone, Debug, Default)]
 pub struct Doings {
     /// Polls that returned.
     pub polls: Vec<EventId>,
-    /// Records the handler began.
+    /// The times that the handler started a record.
     pub begun: Vec<EventId>,
-    /// Records the handler failed on.
+    /// The times that the handler failed on a record.
     pub failures: Vec<EventId>,
     /// The kind of its last commit.
     pub(crate) committing: Option<CommitKind>,
@@ -66,14 +66,14 @@ pub struct CommitCall<'a> {
 pub struct OffsetWrite<'a> {
     pub event: &'a Event,
     pub client: &'a str,
-    /// The members that this coordinator knew then.
+    /// The members that this coordinator knew at that time.
     pub members: &'a [Arc<str>],
 }
 
-/// All that happened in one group, or to one reader. Each list is in the order of events.
+/// The events of one group or one reader. Each list is in event order.
 #[derive(Default)]
 pub struct GroupLog<'a> {
-    /// The events of its coordinators, also of replaced ones.
+    /// The events of its coordinators, including those that had been replaced.
     pub decisions: Vec<&'a Event>,
     /// The assignments that its members received.
     pub joins: Vec<Join<'a>>,
@@ -87,20 +87,20 @@ pub struct GroupLog<'a> {
     pub commit_calls: Vec<CommitCall<'a>>,
     /// The offsets that its coordinators accepted from clients.
     pub offset_writes: Vec<OffsetWrite<'a>>,
-    /// The partitions that its members took for their own.
+    /// The partitions that its members believed they owned.
     pub holdings: Holdings<'a>,
     /// The last time that a member received a record, finished one, or committed a new offset.
     pub last_work: Option<EventId>,
-    /// The places in `commit_calls` of those without a response.
+    /// Indexes into `commit_calls` of the commits without a response.
     open_calls: Vec<usize>,
     /// The members that each coordinator knows.
     members: SortedMap<&'a NodeName, &'a [Arc<str>]>,
-    /// The clients with offsets in a transaction, whose end the coordinator reports as their commit.
+    /// The clients with offsets in a transaction. The coordinator reports the end of that transaction as their commit.
     pending: SortedSet<&'a str>,
 }
 
 impl<'a> GroupLog<'a> {
-    /// Folds an event of a coordinator.
+    /// Applies an event of a coordinator.
     pub(crate) fn apply_decision(&mut self, event: &'a Event, change: &'a GroupChange) {
         self.decisions.push(event);
         let client = match change {
@@ -123,7 +123,7 @@ impl<'a> GroupLog<'a> {
         self.offset_writes.push(OffsetWrite { event, client, members });
     }
 
-    /// Folds an event of a member.
+    /// Applies an event of a member.
     pub(crate) fn apply(&mut self, event: &'a Event) {
         self.holdings.apply(event);
         let member = &event.node;

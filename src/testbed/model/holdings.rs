@@ -1,13 +1,14 @@
-//! Follows which partitions each member takes for its own.
+//! Partition ownership as the members see it.
 //!
-//! This is the members' own view. A member that its coordinator has removed holds its partitions until it notices.
+//! A member that its coordinator has removed keeps its partitions here until it notices. `tenures` has the effective
+//! ownership.
 
 use std::ops::Deref;
 
 use retrial_history::{ClientEvent, Event, EventId, EventKind, MachineEvent};
 use retrial_types::{SortedMap, TopicPartition};
 
-/// A member's time with a partition.
+/// The interval in which a member believed that it owned a partition.
 #[derive(Clone, Copy)]
 pub struct Holding<'a> {
     /// The member's event that gave it the partition.
@@ -23,7 +24,7 @@ impl Holding<'_> {
     }
 }
 
-/// True if the member does not have the partition after this event of its own.
+/// True if the member no longer owns the partition after this event of its own.
 pub fn ends_holding(event: &Event, partition: &TopicPartition) -> bool {
     match &event.kind {
         EventKind::Client(
@@ -36,14 +37,14 @@ pub fn ends_holding(event: &Event, partition: &TopicPartition) -> bool {
     }
 }
 
-/// True if the event may begin or end a holding.
+/// True if the event may start or end an ownership.
 pub fn changes_holdings(event: &Event) -> bool {
     use ClientEvent::{Joined, Lost, Revoked};
     event.kind.is_stop()
         || matches!(event.kind.client(), Some(Joined { .. } | Revoked { .. } | Lost { .. }))
 }
 
-/// The holdings of each partition in a group, in the order of their beginnings.
+/// The ownership intervals of each partition in a group, ordered by their start.
 #[derive(Default)]
 pub struct Holdings<'a>(SortedMap<&'a TopicPartition, Vec<Holding<'a>>>);
 
@@ -56,7 +57,7 @@ impl<'a> Deref for Holdings<'a> {
 }
 
 impl<'a> Holdings<'a> {
-    /// Folds an event of a member.
+    /// Applies an event of a member.
     pub(crate) fn apply(&mut self, event: &'a Event) {
         if !changes_holdings(event) {
             return;
@@ -77,7 +78,7 @@ impl<'a> Holdings<'a> {
         }
     }
 
-    /// Returns them as they were just after the event.
+    /// Returns the intervals as they were just after the event.
     pub fn until(&self, event: EventId) -> SortedMap<&'a TopicPartition, Vec<Holding<'a>>> {
         let partitions = self.0.iter().filter(|(_, holdings)| holdings[0].began.id <= event);
         let cut = partitions.map(|(partition, holdings)| {
@@ -90,7 +91,7 @@ impl<'a> Holdings<'a> {
     }
 }
 
-/// Returns the holding of the event's member, if it has not ended.
+/// Returns the open interval of the event's member, if there is one.
 fn open<'h, 'a>(holdings: &'h mut [Holding<'a>], event: &Event) -> Option<&'h mut Holding<'a>> {
     holdings.iter_mut().rfind(|it| it.began.node == event.node).filter(|it| it.ended.is_none())
 }

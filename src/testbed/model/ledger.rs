@@ -1,4 +1,4 @@
-//! The ledger of each group: for each record its deliveries, its processing and its effects.
+//! What each group did with each record: its deliveries, its processing and its effects.
 
 use retrial_history::{Delivery, Event, EventId, ProgramEvent, RecordId};
 use retrial_types::{Offset, SortedMap, TopicPartition};
@@ -13,7 +13,7 @@ pub struct Entry {
     pub delivered: Vec<EventId>,
     /// The times that a handler finished it.
     pub processed: Vec<EventId>,
-    /// Its effects of all kinds. An output record stands here once for each committed copy in its log.
+    /// Its effects of all kinds. An output record appears once for each committed copy in its log.
     pub effects: Vec<EventId>,
     /// The records that the group sent for it, as an effect or to a retry topic, whether they are in a log or not.
     pub outputs: Vec<RecordId>,
@@ -22,7 +22,7 @@ pub struct Entry {
 /// The entries of one partition: at each offset one for each record that was seen there, in order.
 pub type Entries = SortedMap<Offset, Vec<Entry>>;
 
-/// A record that a group has seen, and where.
+/// A record that a group has seen, with its location.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs)]
 pub struct Seen<'l> {
@@ -31,8 +31,8 @@ pub struct Seen<'l> {
     pub entry: &'l Entry,
 }
 
-/// A piece of work: the producer and the number of the record that asked for it. Copies of that record in the log, resends
-/// and copies in retry topics are the same piece of work.
+/// Identifies a piece of work by the producer and number of its original record. Duplicates of that record in the log,
+/// resends and copies in retry topics are the same piece of work.
 pub type WorkId<'l> = (&'l str, u64);
 
 /// An output record, with the input record for which it was sent.
@@ -43,7 +43,7 @@ pub(crate) struct Output<'a> {
     pub event: EventId,
 }
 
-/// The ledgers of all groups and readers, by partition and offset.
+/// The entries of all groups and readers, by partition and offset.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Ledgers<'a> {
     groups: SortedMap<&'a str, SortedMap<TopicPartition, Entries>>,
@@ -52,7 +52,7 @@ pub struct Ledgers<'a> {
 }
 
 impl<'a> Ledgers<'a> {
-    /// Folds an event of a member of the group.
+    /// Applies an event of a member of the group.
     pub(crate) fn apply(&mut self, group: &'a str, event: &'a Event) {
         match event.kind.program() {
             Some(ProgramEvent::Polled { records }) => {
@@ -81,7 +81,7 @@ impl<'a> Ledgers<'a> {
         }
     }
 
-    /// Adds an output record, of which so many copies count at the end.
+    /// Adds an output record with `copies` committed copies in the final logs.
     pub(crate) fn add_output(&mut self, output: &Output<'a>, copies: usize) {
         let entry = self.of(output.group, &output.of);
         entry.outputs.push(output.record.clone());
@@ -136,7 +136,8 @@ impl<'a> Ledgers<'a> {
         here.iter().find(|entry| entry.record.as_ref() == record)
     }
 
-    /// Returns the record of which this one is a copy in a retry topic of the group, or else the record itself.
+    /// Returns the original if the record is a copy in one of the group's retry topics, and otherwise the record
+    /// itself.
     pub fn original<'r>(&self, group: &str, record: &'r RecordId) -> &'r RecordId
     where
         'a: 'r,
@@ -148,7 +149,7 @@ impl<'a> Ledgers<'a> {
         self.originals.get(record).filter(|(by, _)| *by == group).map_or(record, |(_, it)| it)
     }
 
-    /// Returns the piece of work that a record asks for.
+    /// Returns the piece of work that a record represents.
     pub fn work_of<'r>(&self, group: &str, record: &'r RecordId) -> WorkId<'r>
     where
         'a: 'r,
@@ -157,7 +158,7 @@ impl<'a> Ledgers<'a> {
         (&original.producer, original.number)
     }
 
-    /// Returns all that a group has seen of each piece of work.
+    /// Returns the records that a group has seen, grouped by piece of work.
     pub fn works(&self, group: &str) -> HashMap<WorkId<'_>, Vec<Seen<'_>>> {
         let mut works: HashMap<WorkId<'_>, Vec<Seen<'_>>> = HashMap::default();
         for seen in self.seen_by(group) {

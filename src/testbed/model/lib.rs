@@ -1,16 +1,21 @@
-//! Folds a history once into tables over time. The runner, guarantees, invariants, diagnosis and reports query them.
+//! Folds a history once into tables over time, which the runner, the guarantees, the invariants, diagnosis and reports
+//! query.
 //!
-//! The model says what happened. It judges nothing, and has no wording.
+//! The model records what happened. It decides no verdicts and formats no messages.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | `timelines` | machines, leaders, ISRs, logs, assignments, commits and positions at any event; also while a trial runs |
+//! | `timelines` | machines, leaders, ISRs, logs, assignments, commits and positions at any event, also while a trial runs |
 //! | `model`, `fold` | all tables of a finished history, and the pass that fills them |
-//! | `records` | acknowledged records, and the logs at the end |
+//! | `records` | acknowledged records, and the final logs |
 //! | `ledger` | each group's deliveries, processing and effects, by record and by piece of work |
-//! | `groups`, `holdings`, `tenures`, `shares` | joins, commit requests, ownership, and the locks of share groups |
-//! | `transactions` | transactions as their programs made them, and the batches that leaders appended |
-//! | `queries` | questions that need several tables |
+//! | `groups` | joins, commit requests and coordinator events |
+//! | `holdings`, `tenures` | partition ownership: as the members see it, and as it was in effect |
+//! | `shares` | the locks and acknowledgements of share groups |
+//! | `transactions` | transactions as their programs ran them, and the batches that leaders appended |
+//! | `compaction`, `damage` | the records that compaction may remove, and log corruption |
+//! | `clients` | the names of clients that share a process |
+//! | `queries` | queries that combine several tables |
 
 mod clients;
 mod compaction;

@@ -1,4 +1,4 @@
-//! Records as their producers and the logs at the end show them.
+//! Records as their producers and the final logs show them.
 
 use retrial_history::{EventId, LoggedRecord, RecordId};
 use retrial_types::{Offset, TopicPartition};
@@ -9,7 +9,7 @@ use retrial_types::{Offset, TopicPartition};
 pub struct Acked<'a> {
     pub record: &'a RecordId,
     pub partition: &'a TopicPartition,
-    /// -1 if the broker's answer has no offset.
+    /// -1 if the broker's response has no offset.
     pub offset: Offset,
     pub event: EventId,
 }
@@ -23,7 +23,7 @@ pub struct FinalLog<'a> {
     /// In offset order.
     pub records: &'a [LoggedRecord],
     pub event: EventId,
-    /// Number of offsets that hold the end of a transaction instead of a record.
+    /// The number of offsets that hold a transaction marker instead of a record.
     pub(crate) markers: i64,
 }
 
@@ -34,12 +34,12 @@ impl<'a> FinalLog<'a> {
         Some(&self.records[index])
     }
 
-    /// True if the log still holds every record that it ever got, as far as its ends show.
+    /// True if the log starts at offset 0 and has no gaps.
     pub fn is_whole(&self) -> bool {
         self.start == Offset(0) && self.records.len() as i64 + self.markers == self.end.0
     }
 
-    /// Returns the workload's records from `from` up to `to`, without the latter.
+    /// Returns the workload's records in `from..to`.
     pub fn between(&self, from: Offset, to: Offset) -> &'a [LoggedRecord] {
         let first = self.records.partition_point(|record| record.offset < from);
         let last = self.records.partition_point(|record| record.offset < to);

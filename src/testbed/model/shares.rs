@@ -11,9 +11,9 @@ pub struct Hold<'a> {
     pub acquired: &'a Event,
     pub client: &'a str,
     pub delivery: i16,
-    /// The event by which its leader read the group's state.
+    /// The event at which its leader had loaded the share partition's state.
     pub load: Option<&'a Event>,
-    /// The end of the lock at that leader.
+    /// How the lock ended at that leader.
     pub end: Option<(&'a Event, Settlement)>,
     pub is_given_up: bool,
 }
@@ -28,11 +28,11 @@ pub struct ShareGroup<'a> {
     pub limit: i16,
     /// The deliveries of each record, in order.
     pub holds: HashMap<(&'a TopicPartition, Offset), Vec<Hold<'a>>>,
-    /// For each record, the members' acknowledgements that end it for good and were not rejected.
+    /// For each record, the members' acknowledgements that accept or reject it and did not fail.
     pub finals: HashMap<(&'a TopicPartition, Offset), Vec<Told<'a>>>,
-    /// The furthest start of each partition.
+    /// The highest start offset of each share partition.
     pub starts: SortedMap<&'a TopicPartition, Offset>,
-    /// The last time that each leader read the group's state.
+    /// The last time that each leader loaded the share partition's state.
     loads: SortedMap<(&'a TopicPartition, &'a NodeName), &'a Event>,
 }
 
@@ -41,7 +41,7 @@ impl<'a> ShareGroup<'a> {
         ShareGroup { limit, ..ShareGroup::default() }
     }
 
-    /// Folds an event of a member.
+    /// Applies an event of a member.
     pub(crate) fn apply(&mut self, event: &'a Event) {
         if let Some(ClientEvent::Acknowledged { partition, offsets, how, outcome }) =
             event.kind.client()
@@ -54,7 +54,7 @@ impl<'a> ShareGroup<'a> {
         }
     }
 
-    /// Folds an event of a partition's leader.
+    /// Applies an event of a partition's leader.
     pub(crate) fn apply_decision(&mut self, event: &'a Event, change: &'a GroupChange) {
         if let GroupChange::ShareLoaded { partition, .. } = change {
             self.loads.insert((partition, &event.node), event);

@@ -1,7 +1,7 @@
-//! Tells which member of a group had each partition, since when, and what took it away.
+//! Effective partition ownership: which member consumed each partition, since when, and what ended that.
 //!
-//! A member goes on with the records in its hand after it has lost their partition, because it does not know yet. So two
-//! members may process one record in the wrong order.
+//! A member continues with the records that it has polled after losing their partition, because it has not noticed yet.
+//! Two members may therefore process a record in the opposite order of their ownership.
 
 use retrial_history::{
     ClientEvent, Event, EventId, EventKind, GroupChange, LeaveReason, MachineEvent, NodeName,
@@ -10,19 +10,20 @@ use retrial_history::{
 use retrial_types::TopicPartition;
 use rustc_hash::FxHashMap as HashMap;
 
-/// A member's time with a partition.
+/// The interval in which a member effectively owned a partition.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs)]
 pub struct Tenure<'a> {
     pub member: &'a NodeName,
-    /// The event that set its position. For a consumer whose history begins later, that is its first poll.
+    /// The event that set its position, or its first poll if the history has no such event.
     pub began: &'a Event,
-    /// The first event by which it lost the partition, whether it knew or not. `None` if it still has it.
+    /// The first event at which it lost the partition, whether or not it noticed. `None` if it still owns it.
     pub ended: Option<&'a Event>,
 }
 
 impl Tenure<'_> {
-    /// True if the event can end it. A consumer that leaves its group gives up its partitions first.
+    /// True if the event can end the interval. A consumer revokes its partitions before it leaves the group, so the
+    /// leave replaces that revocation as the end.
     fn is_open(&self, event: &Event) -> bool {
         use LeaveReason::{Closed, PollTimeout, Unsubscribed};
         let leaves = matches!(withdrawal(event), Some(Closed | Unsubscribed | PollTimeout));
@@ -41,12 +42,12 @@ pub fn withdrawal(event: &Event) -> Option<&LeaveReason> {
     }
 }
 
-/// All tenures of all groups.
+/// The effective ownership intervals of all groups.
 #[derive(Default)]
 pub struct Tenures<'a> {
     /// By group and partition, in order.
     all: HashMap<(&'a str, &'a TopicPartition), Vec<Tenure<'a>>>,
-    /// The member id that a coordinator gave to each client last. An earlier process of the client may still have one.
+    /// The latest member id of each client. An earlier process of the client may still be a member under another id.
     ids: HashMap<&'a str, &'a str>,
 }
 
@@ -106,7 +107,7 @@ impl<'a> Tenures<'a> {
         ends: impl Fn(&TopicPartition, &Tenure<'a>) -> bool,
     ) {
         for ((of, partition), tenures) in &mut self.all {
-            // Each tenure ends when the next one begins, so only the last can be open.
+            // Each interval ends when the next one starts, so only the last can be open.
             let open = tenures.last_mut().filter(|it| *of == group && it.is_open(event));
             if let Some(last) = open.filter(|last| ends(partition, last)) {
                 last.ended = Some(event);
@@ -114,7 +115,7 @@ impl<'a> Tenures<'a> {
         }
     }
 
-    /// Returns the tenure in which the member got a record by this poll.
+    /// Returns the interval in which the member received the records of this poll.
     pub fn of<'i>(
         &'i self,
         group: &'i str,

@@ -1,4 +1,4 @@
-//! Lists the transactions of a history, as the programs made them.
+//! The transactions of a history, as the programs ran them.
 
 use retrial_history::{
     BatchAt, ClientEvent, Delivery, Event, EventId, EventKind, Fates, FinalEvent, GroupChange,
@@ -16,10 +16,10 @@ use crate::{records::Acked, timelines::OFFSETS_TOPIC};
 #[allow(missing_docs)]
 pub struct Transaction<'a> {
     pub node: &'a NodeName,
-    /// Counts the transactions of the machine, from 1.
+    /// Its number among the machine's transactions, starting at 1.
     pub number: usize,
     pub transactional_id: &'a str,
-    /// The end of `initTransactions()` of the same process.
+    /// The event at which `initTransactions()` returned in the same process.
     pub initialised: EventId,
     pub begun: EventId,
     /// The records that the program had received and not yet put into a transaction.
@@ -27,27 +27,27 @@ pub struct Transaction<'a> {
     pub sent: Vec<&'a RecordId>,
     /// Offsets that are committed with it.
     pub offsets: Vec<&'a OffsetReach>,
-    /// The first call that asked to commit it.
+    /// The first call to commit it.
     pub commit_asked: Option<EventId>,
-    /// The end of the call that succeeded.
+    /// The event at which a commit or abort returned successfully.
     pub told: Option<(EventId, TransactionResult)>,
-    /// The last event of the process that belongs to it: from then on no batch of it may be appended.
+    /// The last event of the process that belongs to it. No batch of the transaction may be appended after that.
     pub over: EventId,
 }
 
-/// The end of a transaction, as its program knows it.
+/// The outcome of a transaction, as its program knows it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Promise {
-    /// The program was told so.
+    /// The commit succeeded.
     Committed,
-    /// The program was told so, or never asked to commit.
+    /// The abort succeeded, or the program never requested a commit.
     Aborted,
-    /// The program asked to commit and got no answer.
+    /// The program requested the commit and got no confirmation.
     Unknown,
 }
 
 impl Transaction<'_> {
-    /// Returns its end, as its program knows it.
+    /// Returns its outcome, as its program knows it.
     pub fn promise(&self) -> Promise {
         match (self.told, self.commit_asked) {
             (Some((_, TransactionResult::Commit)), _) => Promise::Committed,
@@ -56,7 +56,7 @@ impl Transaction<'_> {
         }
     }
 
-    /// True if the offsets that it commits are behind the record.
+    /// True if it commits an offset past the record.
     pub fn covers(&self, partition: &TopicPartition, offset: Offset) -> bool {
         self.offsets.iter().any(|reach| reach.partition == *partition && reach.offset > offset)
     }
@@ -73,15 +73,16 @@ impl Transaction<'_> {
 pub struct Transactions<'a> {
     pub all: Vec<Transaction<'a>>,
     of_record: HashMap<&'a RecordId, usize>,
-    /// The places of their records in the logs at the end.
+    /// The locations of their records in the final logs.
     places: HashMap<&'a RecordId, Vec<(&'a TopicPartition, Offset)>>,
     /// The transactions of each machine, in order.
     of_node: HashMap<&'a NodeName, Vec<usize>>,
-    /// When a process got a transactional id, in order.
+    /// The events at which a process acquired a transactional id, in order.
     pub initialised: Vec<(EventId, &'a NodeName, &'a str)>,
     /// The events of coordinators, in order.
     pub coordinated: Vec<&'a Event>,
-    /// When offsets became part of a transaction, by client: as the coordinator took them, and as the client was told.
+    /// The events at which offsets were added to a transaction, by client: at the coordinator, and when the client's
+    /// call returned.
     pending: HashMap<&'a str, Vec<EventId>>,
     /// Appends to each partition, in order.
     appended: HashMap<&'a TopicPartition, Appends>,
@@ -176,7 +177,7 @@ impl<'a> Transactions<'a> {
         transactions
     }
 
-    /// True if the record is in a transaction of which its program was not told that it is committed.
+    /// True if the record is in a transaction whose commit was not confirmed to its program.
     pub fn may_be_aborted(&self, record: &RecordId) -> bool {
         self.of_record(record).is_some_and(|it| it.promise() != Promise::Committed)
     }
@@ -250,17 +251,17 @@ impl<'a> Transactions<'a> {
         self.writer_of(record).map(|index| &self.all[index])
     }
 
-    /// Returns the place of that transaction in the list of all.
+    /// Returns the index in `all` of the transaction in which the record was sent.
     pub fn writer_of(&self, record: &RecordId) -> Option<usize> {
         self.of_record.get(record).copied()
     }
 
-    /// Returns the places of the record in the logs at the end.
+    /// Returns the locations of the record in the final logs.
     pub fn places(&self, record: &RecordId) -> &[(&'a TopicPartition, Offset)] {
         self.places.get(record).map_or(&[], |places| places)
     }
 
-    /// True if the transaction is committed, as its program was told or else as the logs show.
+    /// True if the transaction is committed: as reported to its program or, if that is unknown, as the logs show.
     pub fn is_committed(&self, transaction: &Transaction<'_>, fates: &Fates<'_>) -> bool {
         match transaction.promise() {
             Promise::Committed => true,
@@ -278,7 +279,7 @@ impl<'a> Transactions<'a> {
         pending.any(|sent| transaction.begun < *sent && *sent < then)
     }
 
-    /// Returns the transaction into which a program put the record that it received by this poll.
+    /// Returns the transaction into which a program put the record that it received in this poll.
     pub fn of_delivery(
         &self,
         node: &NodeName,
@@ -302,26 +303,26 @@ impl<'a> Transactions<'a> {
         last.told.is_none_or(|(end, _)| event <= end).then_some(last)
     }
 
-    /// Returns the last event by which a leader appended the record at this offset.
+    /// Returns the last event at which a leader appended the record at this offset.
     pub fn append_of(&self, partition: &TopicPartition, offset: i64) -> Option<EventId> {
         let mut appended = self.appended.get(partition)?.all.iter();
         Some(appended.rfind(|it| (it.batch.base.0..=it.batch.last.0).contains(&offset))?.event)
     }
 
-    /// Returns the batches of the partition, without those that later leaders have replaced. Unlike the log at the end it has
-    /// those that compaction has removed.
+    /// Returns the batches of the partition, without those that later leaders have replaced. Unlike the final log, it
+    /// includes those that compaction has removed.
     pub fn uncompacted(&self, partition: &TopicPartition) -> &[Append] {
         self.appended.get(partition).map_or(&[], |appended| &appended.kept)
     }
 
-    /// Returns the marker by which the log has aborted the record, whatever its program was told.
+    /// Returns the marker that aborted the record in the log, regardless of the outcome reported to its program.
     pub fn abort_of(&self, acked: &Acked<'_>) -> Option<Append> {
         self.of_record(acked.record)?;
         let marker = self.marker_behind(acked.partition, acked.offset)?;
         (marker.marker() == Some(TransactionResult::Abort)).then_some(marker)
     }
 
-    /// Returns the first marker that was appended for the record's producer behind the record.
+    /// Returns the first marker of the record's producer after the record.
     pub fn marker_behind(&self, partition: &TopicPartition, offset: Offset) -> Option<Append> {
         let log = self.uncompacted(partition);
         let (own, later) = log[log.partition_point(|it| it.batch.last < offset)..].split_first()?;

@@ -1,4 +1,4 @@
-//! Draws the storms of replication, of producers, of cleanup and of the quorum.
+//! The stress campaigns for replication, producers, log cleanup and the quorum.
 
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_plan::{Action, Controllers, EventName, Guarantee, NodeRef, Plan, SeekTo, Span};
@@ -23,7 +23,7 @@ pub(super) fn replication(plan: &mut Plan, rng: &mut TestRng) {
     Storm { during: from..=GUSTS_MS.1, ..storm }.add_to(plan, rng);
 }
 
-/// Moves the partition about on five brokers. Returns the time from which on other gusts may come.
+/// Reassigns the partition repeatedly among five brokers. Returns the earliest time for other fault patterns.
 fn reassign(plan: &mut Plan, rng: &mut TestRng) -> u64 {
     plan.cluster.brokers = 5;
     let mut from = GUSTS_MS.0;
@@ -54,11 +54,12 @@ pub(super) fn producers(plan: &mut Plan, rng: &mut TestRng) {
             ("linger.ms", "0"),
             ("max.in.flight.requests.per.connection", one_of(&["1", "5", "5"], rng)),
         ]));
-        // It goes on after the storm.
+        // It keeps sending after the last fault.
         producer.records = 165;
     }
     keep_records(plan, rng);
-    // After an expired batch a producer sends the next ones again in a new epoch, and no leader knows their late copies then.
+    // After a batch expires, the producer resends the following ones in a new epoch, so no leader can deduplicate their
+    // late copies.
     let has_late_packets = rng.random_bool(0.5);
     keep_claims(plan, |it| !(has_late_packets && it == Guarantee::NoDuplicateAppend));
     let gusts = [Gust::LostAnswers, Gust::LateRequests, Gust::ClientCutOff].repeat(2);
@@ -73,7 +74,7 @@ enum Cleanup {
     Tombstones,
     Retention,
     DeleteRecords,
-    /// The topic is deleted and made again.
+    /// The topic is deleted and recreated.
     Again,
 }
 
@@ -93,7 +94,7 @@ pub(super) fn cleanup(plan: &mut Plan, rng: &mut TestRng) {
             let limits =
                 [("retention.ms", "600"), ("retention.ms", "3000"), ("retention.bytes", "1000")];
             orders(plan).extend(config(&[one_of(&limits, rng), ("segment.bytes", "700")]));
-            // No record may be left. To delete one too early is a mistake in any case.
+            // Retention may delete every record. Deleting one too early is still a protocol violation.
             keep_claims(plan, |it| !matches!(it, AckedRecordsSurvive | CommittedReadsStable));
         }
         DeleteRecords => delete_records(plan, rng),
@@ -131,7 +132,7 @@ fn delete_records(plan: &mut Plan, rng: &mut TestRng) {
     }
 }
 
-/// Deletes the topic and makes it again, while one broker is down or hears nothing from the controller.
+/// Deletes and recreates the topic while one broker is down or isolated from the controller.
 fn make_again(plan: &mut Plan, rng: &mut TestRng) {
     let at = rng.random_range(700..LOAD_MS / 2);
     let node = NodeRef::Name(format!("b{}", rng.random_range(1..=3)));
@@ -146,7 +147,7 @@ fn make_again(plan: &mut Plan, rng: &mut TestRng) {
     add_step(plan, at, Action::DeleteTopic { topic: topic.clone() });
     let create = Action::CreateTopic { topic, partitions: 1, replication_factor: Some(3) };
     add_step(plan, at + 150, create.clone());
-    // The controller refuses it while brokers are away, so the operator tries again after the storm.
+    // The controller rejects the creation while brokers are down, so the operator retries after the last fault.
     add_step(plan, LOAD_MS - 100, create);
     plan.cluster.config.extend(config(&[("auto.create.topics.enable", "false")]));
 }

@@ -1,4 +1,4 @@
-//! Draws the storms of groups, pipelines and share groups.
+//! The stress campaigns for groups, pipelines and share groups.
 
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_plan::{
@@ -42,7 +42,7 @@ pub(super) fn handovers(plan: &mut Plan, rng: &mut TestRng) {
     Storm { gusts, clients: plan.groups[PIPELINE].members.clone(), ..storm }.add_to(plan, rng);
 }
 
-/// Leaves a pipeline with so many members and short sessions, and returns the storm for it.
+/// Reduces the plan to a pipeline with `members` members and short sessions, and returns its fault schedule.
 fn busy_pipeline(plan: &mut Plan, members: u32, rng: &mut TestRng) -> Storm {
     plan.steps.clear();
     plan.cluster.controllers = Controllers::Dedicated(1);
@@ -89,12 +89,12 @@ pub(super) fn classic_group(plan: &mut Plan, rng: &mut TestRng) {
     let group = &mut plan.groups[0];
     let hasty = config(&[("session.timeout.ms", "1000"), ("heartbeat.interval.ms", "300")]);
     group.member_config.insert(group.members[1].clone(), MemberPlan { config: hasty });
-    // Only this library gives up a request soon here.
+    // Only this library has a short request timeout here.
     if group.client == ClientLibrary::Java {
         gusts.extend([LateCommit; 4]);
     }
     shake_group(plan, &gusts.repeat(4), rng);
-    // Static members seldom have another rebalance than their first.
+    // Static members rarely rebalance after the first time.
     let first =
         Storm { gusts: vec![CrashInSlowAssignment], during: 0..=0, ..of_members(plan, &[]) };
     first.add_to(plan, rng);
@@ -111,18 +111,20 @@ fn of_members(plan: &Plan, gusts: &[Gust]) -> Storm {
     }
 }
 
-/// Keeps the faults of the campaign `groups`. At the end a topic may grow or appear, and no later rebalance makes up for a mistake.
+/// Keeps the faults of the `groups` campaign. At the end a topic may grow or be created, so that no later rebalance can
+/// mask a bug.
 fn shake_group(plan: &mut Plan, gusts: &[Gust], rng: &mut TestRng) {
     plan.cluster.controllers = Controllers::Dedicated(1);
     of_members(plan, gusts).add_to(plan, rng);
     plan.producers[0].records = 140;
     except(&mut plan.expectations, &[Guarantee::LagDrains], &[Exemption::StaleCommit]);
-    // The operator may fail to create a second topic in the storm, and its producer then has nothing to be judged by.
+    // The operator may fail to create the second topic during the faults, and then there is nothing to check for its
+    // producer.
     if let Some((second, _)) = plan.producers.get_index(1) {
         let claim = holds(Guarantee::AckedRecordsSurvive, second);
         plan.expectations.retain(|it| *it != claim);
     }
-    // Its members then read on for longer than the offsets of an empty group are kept.
+    // Its members then keep reading for longer than the offsets of an empty group are kept.
     if plan.groups[0].app.steps.contains(&LoopStep::Commit) && rng.random_bool(0.25) {
         plan.run.end = End::At(Span::from_millis(85_000));
         plan.cluster.config.extend(config(&[
@@ -151,7 +153,8 @@ pub(super) fn queue(plan: &mut Plan, rng: &mut TestRng) {
         share.extend(config(&[("share.isolation.level", "read_committed")]));
     }
     let group = &mut plan.groups[0];
-    // The states are there before the first gust. Kafka empties one again if a request to initialize it comes late.
+    // The share partitions are initialised before the first fault. Kafka resets one if an initialisation request
+    // arrives late.
     group.start = Start::default();
     group.app.process = up_to(rng.random_range(20..=90));
     group.config.extend(config(&[("max.poll.records", "5")]));
@@ -174,7 +177,7 @@ pub(super) fn queue(plan: &mut Plan, rng: &mut TestRng) {
         add_step(plan, rng.random_range(2_000..=9_000), deletion);
         keep_claims(plan, |it| it != Guarantee::ProcessedAtLeastOnce);
     }
-    // A leader tries for a quarter of a minute to reach the share coordinator.
+    // A leader tries for 15 seconds to reach the share coordinator.
     if rng.random_bool(0.3) {
         let broker = rng.random_range(1..=3);
         let at = rng.random_range(3_000..=7_000);

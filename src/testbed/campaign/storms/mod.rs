@@ -1,7 +1,8 @@
-//! Draws each kind of work in a storm of short faults (`gusts`), with short timeouts and small segments.
+//! The stress campaigns: each kind of workload under a rapid sequence of short faults (`gusts`), with short timeouts
+//! and small segments.
 //!
-//! Replicas that have truncated, recovered or compacted their logs soon lead again, and groups that begin late read these
-//! logs from their start.
+//! Replicas that have truncated, recovered or compacted their logs soon lead again, and groups that start late read
+//! these logs from the beginning.
 
 mod logs;
 mod members;

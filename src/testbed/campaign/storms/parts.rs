@@ -1,4 +1,4 @@
-//! Has what all storms share: short timeouts, a plain cluster, producers, readers and claims.
+//! What all stress campaigns share: short timeouts, a plain cluster, producers, readers and claims.
 
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_plan::{
@@ -12,7 +12,7 @@ use crate::claims::{has, holds};
 use crate::gusts::{Gust, OF_BROKERS, OF_REPLICAS, Storm, one_of};
 use crate::{seekers, steps};
 
-/// Milliseconds of load, and the first and the last moment of a gust.
+/// The duration of the load, and the interval in which fault patterns start, in milliseconds.
 pub(super) const LOAD_MS: u64 = 15_000;
 pub(super) const GUSTS_MS: (u64, u64) = (1_000, 13_000);
 
@@ -41,7 +41,7 @@ const HURRIED_CLIENTS: [(&str, &str); 4] = [
     ("socket.connection.setup.timeout.ms", "500"),
 ];
 
-/// A producer that gives a batch up while its leader still waits for the coordinator.
+/// Timeouts with which a batch expires while its leader still waits for the coordinator.
 pub(super) const IMPATIENT: [(&str, &str); 2] =
     [("delivery.timeout.ms", "400"), ("request.timeout.ms", "390")];
 
@@ -81,7 +81,7 @@ pub(super) fn hurry(plan: &mut Plan, rng: &mut TestRng) {
     }
 }
 
-/// Returns three brokers with a controller apart, and one topic.
+/// Returns three brokers with a dedicated controller, and one topic.
 pub(super) fn plain() -> Plan {
     let settings = config(&[("group.initial.rebalance.delay.ms", "100")]);
     let mut plan = blank("a storm", cluster(3, Controllers::Dedicated(1), settings), LOAD_MS, 4);
@@ -89,7 +89,7 @@ pub(super) fn plain() -> Plan {
     plan
 }
 
-/// Returns a storm of the gusts that strike brokers, and of these others.
+/// Returns a schedule of the patterns that target brokers, plus the given ones.
 pub(super) fn storm(plan: &Plan, gusts: &[Gust], events: &[EventName]) -> Storm {
     let members = plan.groups.values().flat_map(|group| group.members.iter());
     Storm {
@@ -118,7 +118,7 @@ pub(super) fn add_producer<'a>(
     plan.producers.entry(name.to_owned()).or_insert(producer)
 }
 
-/// Adds a group of one member that begins at this time, and what it is promised.
+/// Adds a group of one member that starts at `start_ms`, with its expectations.
 pub(super) fn add_reader(
     plan: &mut Plan,
     name: &str,
@@ -175,7 +175,7 @@ pub(super) fn add_readers(plan: &mut Plan, rng: &mut TestRng) {
     }
 }
 
-/// Gives the topic its segments, and claims that its log has each acknowledged record once and in order.
+/// Picks the topic's segment size, and claims that its log has each acknowledged record once and in order.
 pub(super) fn keep_records(plan: &mut Plan, rng: &mut TestRng) {
     let segments = one_of(&["700", "2500", "1073741824"], rng);
     orders(plan).extend(config(&[("segment.bytes", segments)]));
@@ -184,8 +184,9 @@ pub(super) fn keep_records(plan: &mut Plan, rng: &mut TestRng) {
     plan.expectations.extend(claims.map(|guarantee| holds(guarantee, &topic_name(0))));
 }
 
-/// A `delete.retention.ms` that is over within a trial. With a shorter one a replica that is away misses a marker, because
-/// its leader has removed that. The producer's next marker then decides on the aborted records that the replica still has.
+/// A `delete.retention.ms` that elapses within a trial but outlasts any outage. With a shorter one, a replica that is
+/// down could miss a marker because the leader has removed it. The producer's next marker would then determine the
+/// outcome of the aborted records that the replica still has.
 pub(super) const LONGER_THAN_AN_ABSENCE: &str = "6000";
 
 pub(super) fn compact(plan: &mut Plan, tombstones_stay_ms: &str, rng: &mut TestRng) {

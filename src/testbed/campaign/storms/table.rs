@@ -1,4 +1,4 @@
-//! Names each storm, with the plans that it begins from and the states that it must reach.
+//! Lists the stress campaigns, each with its base plans and its coverage goals.
 
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_checker::CoverageGoal::*;

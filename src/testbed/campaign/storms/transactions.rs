@@ -1,4 +1,4 @@
-//! Draws the storms of transactional producers.
+//! The stress campaigns for transactional producers.
 
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_plan::{
@@ -40,7 +40,7 @@ pub(super) fn add_transactional(
 
 pub(super) const OF_TRANSACTIONS: &[EventName] = &[EventName::TransactionDecided; 3];
 
-/// Draws the version of transactions, and claims what they promise. True for version 2.
+/// Picks the transaction version, and adds the guarantees of transactions. Returns true for version 2.
 fn keep_transactions(plan: &mut Plan, rng: &mut TestRng) -> bool {
     keep_records(plan, rng);
     use Guarantee::*;
@@ -71,7 +71,7 @@ pub(super) fn transactions(plan: &mut Plan, rng: &mut TestRng) {
     }
 }
 
-/// Adds a producer that ends for good in the middle of a transaction. Only a coordinator's timer aborts that.
+/// Adds a producer that exits in the middle of a transaction. Only the coordinator's timeout aborts that transaction.
 fn leave_transaction_open(plan: &mut Plan, rng: &mut TestRng) {
     let settings = config(&[("transactional.id", "kiosk"), ("transaction.timeout.ms", "3000")]);
     let mut kiosk = writer(topic_name(0), 1, 0, settings);
@@ -124,7 +124,7 @@ pub(super) fn zombies(plan: &mut Plan, rng: &mut TestRng) {
     add_readers(plan, rng);
 }
 
-/// Batches are late if their producer gives them up soon. With transaction version 2 markers are late as well.
+/// Short delivery timeouts make batches arrive late. With transaction version 2, markers arrive late as well.
 pub(super) fn late_requests(plan: &mut Plan, rng: &mut TestRng) {
     plan.topics[&topic_name(0)].partitions = 3;
     for name in ["shop", "web"] {

@@ -1,4 +1,4 @@
-//! Tests that the first event that led to a breach is its cause, and that each group and producer gets its own.
+//! Tests that the first event that led to a violation is its cause, and that each group and producer gets its own.
 
 use super::judge_stories;
 

@@ -1,4 +1,4 @@
-//! Shows the mistakes of a group's members and of its coordinator that a later rebalance would hide.
+//! Tests the protocol violations of group members and coordinators that a later rebalance would hide.
 
 use super::judge_stories;
 

@@ -1,4 +1,5 @@
-//! Shows each mistake of a broker, a coordinator or a client library, and that it is the cause of what follows.
+//! Tests that each protocol violation of a broker, a coordinator or a client library is detected, and is reported as
+//! the cause of what follows.
 
 use super::judge_stories;
 

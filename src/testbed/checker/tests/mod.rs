@@ -1,5 +1,4 @@
-//! Tests every checker on a hand-written history that breaks it, on its sound twin, and on one without anything to
-//! judge.
+//! Tests every check on a hand-written history that violates it, on a valid variant, and on one with nothing to check.
 
 mod causes;
 mod consuming;
@@ -31,7 +30,7 @@ fn verdict(guarantee: Guarantee, of: &str, lines: &str) -> Verdict {
     Judge::of(&history_of(lines)).check(guarantee, of)
 }
 
-/// Judges stories. A story is a title after `#`, the lines of its history, and its verdicts:
+/// Runs test cases. A case is a title after `#`, the lines of its history, and its verdicts:
 ///
 /// ```text
 /// = holds billing no-skip lag-drains     or `unknown`, `violated`, or `excluded` if exemptions cover all
@@ -76,7 +75,7 @@ fn judge_stories(stories: &str) {
     assert!(failed.is_empty(), "{}", failed.join("\n\n"));
 }
 
-/// Judges a history by a line such as `holds billing no-skip`.
+/// Checks a history against a line such as `holds billing no-skip`.
 fn judge_line(line: &str, told: &[&str], history: &str) {
     let mut words = line.split_whitespace();
     let (expected, of) = (words.next().unwrap(), words.next().unwrap());
@@ -112,7 +111,7 @@ fn judge_line(line: &str, told: &[&str], history: &str) {
     }
 }
 
-/// Checks a violation's description and evidence, written as in stories.
+/// Asserts a violation's description and evidence, given as the `!` and `-` lines of a case.
 fn is_told(violation: &Violation, told: &[&str]) {
     let of_kind = |sign| told.iter().filter_map(move |line| line.strip_prefix(sign));
     assert!(of_kind("! ").all(|what| *violation.what == *what), "{violation:?}");

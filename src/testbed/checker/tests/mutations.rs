@@ -1,5 +1,5 @@
-//! Tests that a sound history satisfies every guarantee, and that one event dropped, doubled or swapped breaks the
-//! guarantee about it.
+//! Tests that a valid history satisfies every guarantee, and that dropping, duplicating or swapping one event violates
+//! the corresponding guarantee.
 
 use proptest::prelude::*;
 
@@ -48,13 +48,13 @@ impl Story {
         *line = format!("log {}", words.join(" "));
     }
 
-    /// Judges it by lines such as `violated billing no-skip`.
+    /// Checks it against lines such as `violated billing no-skip`.
     fn is(&self, verdicts: &[&str]) {
         verdicts.iter().for_each(|verdict| judge_line(verdict, &[], &self.lines.join("\n")));
     }
 }
 
-/// Returns a story of at least two batches, and the index of the one to change, never the last.
+/// Returns a history of at least two batches, and the index of the one to change, never the last.
 fn stories() -> impl Strategy<Value = (Story, usize)> {
     proptest::collection::vec(1..6i64, 2..8)
         .prop_flat_map(|sizes| (Just(Story::of(&sizes)), 0..sizes.len() - 1))

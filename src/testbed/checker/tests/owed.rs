@@ -1,4 +1,4 @@
-//! Tests which records a group is owed when records are deleted, or topics created again.
+//! Tests which records a group must process when records are deleted or topics are recreated.
 
 use super::judge_stories;
 

@@ -1,4 +1,4 @@
-//! Tests that states are reached when the history shows them, and not by the fault alone.
+//! Tests that coverage goals are reached when the history shows them, and not by the fault alone.
 
 use retrial_history::History;
 use retrial_model::Model;
@@ -11,7 +11,7 @@ fn reached(history: &History) -> SortedSet<CoverageGoal> {
     crate::coverage::reached(&Model::of(history))
 }
 
-/// Asserts that these lines reach the state, and that they do not without the marked one.
+/// Asserts that these lines reach the goal, and that they do not without the marked one.
 fn reached_by(state: CoverageGoal, lines: &str) {
     assert!(reached(&history_of(&lines.replace('*', ""))).contains(&state), "{state}");
     let without: Vec<&str> = lines.lines().filter(|line| !line.contains('*')).collect();

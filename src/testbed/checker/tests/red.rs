@@ -1,4 +1,4 @@
-//! Breaks each guarantee in a sound history. A new guarantee needs a history of its own.
+//! Violates each guarantee by changing a valid history. A new guarantee needs a case of its own here.
 
 use retrial_plan::Guarantee;
 

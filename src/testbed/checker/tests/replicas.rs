@@ -1,4 +1,4 @@
-//! Tests the invariants of replication and the quorum, each broken by hand, and the excuses for a breach.
+//! Tests the invariants of replication and the quorum, each violated by a hand-written history, and their exemptions.
 
 use retrial_plan::Cause;
 
@@ -11,7 +11,7 @@ fn broke(lines: &str) -> Vec<InvariantViolation> {
     Judge::of(&history).invariants.replicas.violations().to_vec()
 }
 
-/// Returns the invariants that broke, each with its cause, and a `!` if nothing excuses it.
+/// Returns the violated invariants, each with its cause, and with a `!` if it has no exemption.
 fn told(lines: &str) -> Vec<String> {
     let tell = |breach: &InvariantViolation| {
         let sign = if breach.exemption.is_some() { "" } else { "!" };
@@ -20,7 +20,7 @@ fn told(lines: &str) -> Vec<String> {
     broke(lines).iter().map(tell).collect()
 }
 
-/// Judges histories of replicas that begin with these lines. After `=>` are the invariants that break, as in [`told`].
+/// Checks histories that start with `begin`. After `=>` come the violated invariants, in the format of [`told`].
 fn judge(begin: &str, cases: &str) {
     let mut history = begin.to_owned();
     for line in cases.lines().filter(|line| !line.trim_start().starts_with('#')) {
@@ -273,7 +273,7 @@ fn an_unclean_election_excuses_its_losses_and_their_consequences() {
     assert!(told.iter().all(|told| !told.starts_with('!')), "{told:?}");
 }
 
-/// b2 leads with another record at 2 than b1 has, and has shown it as committed.
+/// b2 leads with a different record at offset 2 than b1, and has exposed it as committed.
 const DEPOSED: &str = "
     b1 writes 2 0
     c shrinks b2,b3
@@ -333,7 +333,7 @@ fn a_follower_that_sleeps_through_epochs_is_a_stale_one() {
     is_told(&breach.violation, &told);
 }
 
-/// Records that a new leader lacked are compared again, also on replicas that showed them long ago.
+/// Records that a new leader lacked are compared again, also on replicas that exposed them long ago.
 #[test]
 fn a_replica_that_came_back_with_more_is_compared_again() {
     let lines = "

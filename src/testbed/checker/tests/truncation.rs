@@ -1,4 +1,4 @@
-//! Tests how a group is judged whose log was truncated below its committed offset.
+//! Tests the verdicts for a group whose log was truncated below its committed offset.
 
 use super::judge_stories;
 

@@ -1,8 +1,8 @@
-//! Says why a group did a record again.
+//! Diagnoses why a group completed a record twice.
 //!
-//! The record was in a member's hand, in one tenure of its partition, and then in another one. The later tenure began
-//! before the record, because the group had no commit behind it: somebody had undone the commit, or the earlier tenure
-//! ended before it was made.
+//! The record was delivered in two ownership intervals of its partition. The later one started at or before the record
+//! because no commit past it was in effect: either the commit was undone, or the earlier interval ended before the
+//! commit was made.
 
 use retrial_history::{
     ClientEvent, Event, EventId, LeaveReason, MachineEvent, NO_ANSWER, PositionReason,
@@ -18,7 +18,7 @@ use super::words::said_instance;
 use super::words::{said, said_fault, said_rebalance, shown};
 use crate::case::Case;
 
-/// One time that a member did a record.
+/// One completion of a record by a member.
 #[derive(Clone, Copy)]
 pub(crate) struct Doing {
     pub event: EventId,
@@ -27,7 +27,7 @@ pub(crate) struct Doing {
 }
 
 impl Doing {
-    /// Returns the event that did a record, with the last poll that had given the record to the same member.
+    /// Pairs the event that completed a record with the last poll that had returned the record to the same member.
     pub(crate) fn of(case: &Case<'_>, entry: &Entry, event: EventId) -> Self {
         let node = &case.history.event(event).node;
         let mut before = entry.delivered.iter().rev().copied().filter(|id| *id < event);
@@ -38,7 +38,7 @@ impl Doing {
     }
 }
 
-/// A record that a group did twice.
+/// A record that a group completed twice.
 #[derive(Clone, Copy)]
 pub(crate) struct Repetition<'r> {
     pub group: &'r str,
@@ -47,27 +47,27 @@ pub(crate) struct Repetition<'r> {
     pub done: [Doing; 2],
 }
 
-/// The tenure in which a member did the record.
+/// A completion of the record, with the ownership interval in which it was delivered.
 #[derive(Clone, Copy)]
 struct Hand<'i, 'a> {
     tenure: &'i Tenure<'a>,
     done: EventId,
 }
 
-/// The cause of a repetition, and the event that made it certain.
+/// The cause of a repetition, and the event that made it inevitable.
 type Turn<'a> = (Cause, &'a Event);
 
-/// The reason of a repetition. Its evidence is collected only for the first of many records.
+/// The diagnosis of a repetition. Evidence is built lazily, because only the first record of a violation needs it.
 pub(crate) struct Again<'i, 'a> {
     pub cause: Cause,
-    /// The event that made it certain, the earlier tenure and the later one.
+    /// The event that made it inevitable, and the earlier and the later ownership interval.
     story: Option<(&'a Event, [&'i Tenure<'a>; 2])>,
 }
 
 pub(crate) fn why_again<'i, 'a>(case: &'i Case<'a>, record: Repetition<'i>) -> Again<'i, 'a> {
     let Repetition { group, partition, done, .. } = record;
     if done[0].event == done[1].event {
-        // The one effect is in the output topic twice.
+        // There was one completion, whose output was appended twice.
         return Again { cause: Cause::RetryDuplicate, story: None };
     }
     let unexplained = Again { cause: Cause::Unexplained, story: None };
@@ -107,7 +107,7 @@ pub(crate) fn why_again<'i, 'a>(case: &'i Case<'a>, record: Repetition<'i>) -> A
     Again { cause, story: Some((event, [earlier.tenure, later.tenure])) }
 }
 
-/// Returns the failure of a program's call for which the program has called again. The service had done its work.
+/// Returns the failed call that made the program retry, although the service had done the work.
 fn lost_answer<'a>(case: &Case<'a>, done: &[Doing; 2]) -> Option<&'a Event> {
     let [first, again] = done.map(|doing| doing.event.0 as usize);
     let caller = &case.history.event(done[0].event).node;
@@ -132,7 +132,7 @@ impl Again<'_, '_> {
     }
 }
 
-/// Returns how a commit behind the record was undone, or hidden from the member that began later.
+/// Returns how a commit past the record was undone, or hidden from the later owner.
 fn undone_commit<'a>(
     case: &Case<'a>,
     record: Repetition<'_>,
@@ -154,7 +154,7 @@ fn undone_commit<'a>(
         began.kind.client(),
         Some(ClientEvent::PositionSet { why: PositionReason::ResetToEarliest, .. })
     );
-    // The offset was forgotten, or its record deleted.
+    // The committed offset had expired, or its record was deleted.
     if is_reset && last.upto > Offset(0) {
         return Some((Cause::ResetToEarliest, began));
     }
@@ -172,7 +172,7 @@ fn lost_partition<'a>(
     let ended = earlier.tenure.ended?;
     let doings = case.doings.get(&**earlier.tenure.member);
     let failed = doings.and_then(|doings| first_after(&doings.failures, earlier.done));
-    // The member still has the partition, and its client hands it the whole batch again.
+    // The member still owns the partition, and its client redelivers the whole batch.
     if let Some(ClientEvent::PositionSet { why: PositionReason::Unhandled, .. }) =
         ended.kind.client()
         && let Some(failed) = failed.filter(|failed| *failed < ended.id)

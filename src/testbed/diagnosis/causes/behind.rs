@@ -1,7 +1,7 @@
-//! Says why a group does not go on in a partition, or does not become stable.
+//! Diagnoses why a group makes no progress in a partition, or does not become stable.
 //!
-//! The reason came after the group's last commit and has not gone since. A member that crashed and started again holds
-//! nothing up.
+//! A cause must have arisen after the group's last commit and still apply. A member that crashed and restarted blocks
+//! nothing.
 
 use retrial_history::{
     ClientEvent, DecisionReason, Event, EventId, EventKind, LeaveReason, MachineEvent, NO_ANSWER,
@@ -22,7 +22,7 @@ use super::{
 };
 use crate::case::Case;
 
-/// More joins than the start of a group needs, with its members and its topics coming one by one.
+/// More joins than a group needs at startup, when its members and topics appear one at a time.
 const JOINS_OF_A_LOOP: usize = 10;
 
 /// Returns why the group does not get past the record at `offset`.
@@ -35,13 +35,13 @@ pub(crate) fn why_behind(
     let mut since = incarnation.created();
     let mut reached = Offset(0);
     for commit in case.commits_in(group, partition, incarnation) {
-        // Auto-commit repeats an offset again and again.
+        // Auto-commit keeps committing the same offset.
         if commit.upto != reached {
             since = commit.event;
             reached = commit.upto;
         }
     }
-    // A reset leaves records behind the group, and there may be nothing new that it could commit.
+    // A reset skips records, and there may be no new ones for the group to commit.
     let reset = reset_past(case, group, (partition, offset), incarnation, since);
     let reset = reset.map(|event| reason(case, Cause::ResetToLatest, event));
     why_unreadable(case, partition, offset)
@@ -62,8 +62,9 @@ pub(crate) fn why_behind(
         .unwrap_or_else(|| Cause::Unexplained.into())
 }
 
-/// Checks whether the group began a topic that was made again at a commit for the old one, and got no record since. That
-/// commit has a leader epoch of the old topic, and a consumer ignores all metadata with a lower one.
+/// Checks whether the group started a recreated topic at an offset committed for the old one, and has received no
+/// record since. That commit has a leader epoch of the old topic, and the consumer ignores all metadata with a lower
+/// epoch.
 fn position_of_deleted_topic(
     case: &Case<'_>,
     group: &str,
@@ -99,7 +100,7 @@ pub(crate) fn why_unsettled(case: &Case<'_>, group: &str) -> Reason {
         .unwrap_or_else(|| Cause::Unexplained.into())
 }
 
-/// Checks whether the partition, or one in which commits are kept, has no leader.
+/// Checks whether the partition, or a partition of `__consumer_offsets`, has no leader.
 fn without_leader(case: &Case<'_>, partition: &TopicPartition) -> Option<Reason> {
     let mut all = case.invariants.replicas.partitions();
     all.find_map(|it| {
@@ -111,7 +112,7 @@ fn without_leader(case: &Case<'_>, partition: &TopicPartition) -> Option<Reason>
     })
 }
 
-/// Checks whether the group had committed the record, and its coordinator has lost that.
+/// Checks whether the group had committed the record, and its coordinator has lost the commit.
 fn lost_commit(
     case: &Case<'_>,
     group: &str,
@@ -124,7 +125,7 @@ fn lost_commit(
     (reason.cause != Cause::Unexplained).then_some(reason)
 }
 
-/// Returns the first thing that a member met after `since` and that is still in its way.
+/// Returns the first problem after `since` that still blocks a member.
 fn obstacle(case: &Case<'_>, group: &str, since: EventId) -> Option<Reason> {
     let later = &case.history.events[since.0 as usize..];
     later
@@ -132,8 +133,8 @@ fn obstacle(case: &Case<'_>, group: &str, since: EventId) -> Option<Reason> {
         .find_map(|event| Some(reason(case, why_it_holds_up(case, group, later, event)?, event)))
 }
 
-/// Returns the cause that the event is for the group's standstill, if it still holds a member up. `later` has all events
-/// since the group's last commit.
+/// Returns the cause that the event represents, if it still blocks a member. `later` has all events since the group's
+/// last commit.
 fn why_it_holds_up(case: &Case<'_>, group: &str, later: &[Event], event: &Event) -> Option<Cause> {
     if let Some((id, TransactionChange::Decided { reason, .. })) = event.kind.transaction() {
         let is_own = case.transactions.initialised.iter().any(|(_, node, initialised)| {
@@ -162,7 +163,7 @@ fn why_it_holds_up(case: &Case<'_>, group: &str, later: &[Event], event: &Event)
     }
 }
 
-/// False if this was the only time that `max.poll.interval.ms` passed, and the member has joined again.
+/// False if `max.poll.interval.ms` expired only this once, and the member has rejoined.
 fn times_out_still(later: &[Event], timeout: &Event) -> bool {
     let mut own = later.iter().filter(|event| event.node == timeout.node && event.id > timeout.id);
     let has_joined =
@@ -172,7 +173,7 @@ fn times_out_still(later: &[Event], timeout: &Event) -> bool {
     !has_joined || timeouts.count() > 1
 }
 
-/// The same for an error of this name.
+/// Returns the cause that a client error represents, if it still blocks the member.
 fn why_error_holds_up(
     case: &Case<'_>,
     later: &[Event],
@@ -181,9 +182,9 @@ fn why_error_holds_up(
 ) -> Option<Cause> {
     match name {
         PROGRAM_FAILED => fails_still(later, &event.node).then_some(Cause::ProgramFailed),
-        // The program may go on without the answer.
+        // The program may continue without the response.
         NO_ANSWER => None,
-        // The member's transactions fail from then on, although it goes on reading.
+        // The member's transactions fail from then on, although it keeps reading.
         "InvalidProducerEpochException" | "ProducerFencedException" => {
             why_outdated(case, &event.node, event.id).map(|(cause, _)| cause)
         }
@@ -199,7 +200,7 @@ fn has_received(event: &Event) -> bool {
     matches!(event.kind.program(), Some(ProgramEvent::Polled { records }) if !records.is_empty())
 }
 
-/// True if the last thing that the member's program did was to fail: it has received no record since.
+/// True if the member's program has received no record since it last failed.
 fn fails_still(events: &[Event], member: &NodeName) -> bool {
     let mut own = events.iter().rev().filter(|event| event.node == *member);
     let last = own.find(|event| event.kind.is_error(PROGRAM_FAILED) || has_received(event));
@@ -213,8 +214,8 @@ fn is_done(event: &Event, since: EventId, partition: &TopicPartition, offset: Of
             if at == partition && *done == offset)
 }
 
-/// Checks whether a member has done everything and only the commit is missing. A program that hides its work has done what
-/// it has received.
+/// Checks whether a member has processed everything and only the commit is missing. If a program's work cannot be
+/// observed, received records count as processed.
 fn not_committed(case: &Case<'_>, group: &str, partition: &TopicPartition) -> Option<Reason> {
     let mut records = case.logs.get(partition)?.records.iter().rev();
     let last = records.find(|record| case.may_read(group, partition, record.offset))?;
@@ -228,7 +229,7 @@ fn not_committed(case: &Case<'_>, group: &str, partition: &TopicPartition) -> Op
     Some(Reason::new(Cause::NotCommitted, [Evidence::new(done, says)]))
 }
 
-/// Checks whether one process has done nothing but join since the group's last record.
+/// Checks whether one process has only kept rejoining since the group's last record.
 fn joins_in_a_loop(case: &Case<'_>, group: &str) -> Option<Reason> {
     let of_group = case.history.events.iter().filter(|it| case.group_of(&it.node) == Some(group));
     let mut joins: Vec<&Event> = of_group

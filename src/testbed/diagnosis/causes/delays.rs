@@ -1,4 +1,4 @@
-//! Follows what holds the records of a producer up, because a time-out does not say why it came.
+//! Tracks what delays a producer's records, because a timeout does not say why it expired.
 
 use retrial_history::{
     BrokerEvent, ClientEvent, Event, EventId, EventKind, Failure, LogChange, MachineEvent,
@@ -7,7 +7,7 @@ use retrial_history::{
 use retrial_invariants::Evidence;
 use retrial_types::{Offset, SortedMap, TopicPartition};
 
-/// A batch that a producer sent again, and the error of the attempt before.
+/// A batch retry, and the error of the previous attempt.
 #[derive(Clone, Copy)]
 pub(crate) struct Retry<'a> {
     pub event: EventId,
@@ -23,7 +23,7 @@ struct Retries<'a> {
     acked: SortedMap<&'a TopicPartition, EventId>,
 }
 
-/// The time, in nanoseconds, in which a client gives up old batches after a pause.
+/// How soon after a pause a client expires its old batches, in nanoseconds.
 const AT_ONCE: u64 = 1_000_000_000;
 
 /// The last pause of the program, with its times in nanoseconds.
@@ -40,7 +40,7 @@ struct Leader<'a> {
     end: Offset,
     /// The event since which the ISR lacks a record, if it lacks one.
     waits_since: Option<EventId>,
-    /// True if the producer reached the leader after a time-out, and the ISR still lacked that record.
+    /// True if a retry reached the leader after a timeout, while the ISR still lacked that record.
     is_reached: bool,
     is_paused: bool,
 }
@@ -51,7 +51,7 @@ pub(crate) struct Delays<'a> {
     retries: Retries<'a>,
     pause: Option<Pause>,
     leaders: SortedMap<&'a TopicPartition, Leader<'a>>,
-    /// The leader before that one, and the event at which its successor began.
+    /// The previous leader of each partition, and the event at which its successor took over.
     deposed: SortedMap<&'a TopicPartition, (Leader<'a>, EventId)>,
     /// The last leader that the controller chose for each partition.
     chosen: SortedMap<&'a TopicPartition, &'a NodeName>,
@@ -135,8 +135,9 @@ impl<'a> Delays<'a> {
         leader.is_reached |= retry.is_some_and(|retry| retry.event > since);
     }
 
-    /// Returns the last retry that held up a record of this partition: its own, or that of a batch before it. The latter
-    /// counts until the partition's next acknowledgement. A record without a partition waited for all of them.
+    /// Returns the last retry that delayed a record of this partition: of its own batch, or of an earlier one. The
+    /// latter counts until the partition's next acknowledgement. A record without a partition waited for all
+    /// partitions.
     pub(crate) fn retry(
         &self,
         partition: Option<&TopicPartition>,
@@ -149,13 +150,13 @@ impl<'a> Delays<'a> {
         (retry.event > sent || !is_over).then_some(*retry)
     }
 
-    /// True if the producer had an acknowledgement after this event.
+    /// True if the producer received an acknowledgement after this event.
     pub(crate) fn acked_since(&self, event: EventId) -> bool {
         self.retries.acked.values().any(|acked| *acked > event)
     }
 
-    /// Returns the pause because of which the client gave up a record, if that took most of the record's time. A record that
-    /// is sent as soon as the program goes on may join a batch that is as old as the pause.
+    /// Returns the pause that made the record expire, if it took up most of the record's lifetime. A record that is
+    /// sent right after the program resumes may join a batch that was created before the pause.
     pub(crate) fn pause(&self, sent: &Event, ended: &Event) -> Option<Evidence> {
         let pause = self.pause?;
         let length = pause.to - pause.from;
@@ -166,20 +167,21 @@ impl<'a> Delays<'a> {
         is_reason.then(|| Evidence::new(pause.event, format!("{} was paused", ended.node)))
     }
 
-    /// Returns the failure of a disk because of which the partition has no leader.
+    /// Returns the disk failure that left the partition without a leader.
     pub(crate) fn failed_disk(&self, partition: &TopicPartition) -> Option<&'a Event> {
         self.failed_disks.get(self.chosen.get(partition)?).copied()
     }
 
-    /// Returns since when the partition's leader waits for a replica, if the producer can reach that leader. `is_linked` is
-    /// true if no fault keeps the two apart.
+    /// Returns since when the partition's leader has been waiting for a replica, provided that the producer can reach
+    /// the leader. `is_linked` is true if there is no network fault between the two.
     pub(crate) fn missing_copy(
         &self,
         partition: &TopicPartition,
         sent: EventId,
         is_linked: bool,
     ) -> Option<Evidence> {
-        // A record that was sent only once has waited at the leader of that time, whose answer may come after the next has begun.
+        // A record that was sent only once waited at the leader of that time, whose response may arrive after its
+        // successor has taken over.
         let is_once = self.retries.last.get(partition).is_none_or(|retry| retry.event < sent);
         let deposed = self.deposed.get(partition).filter(|(_, next)| is_once && sent < *next);
         let waiting = deposed.map(|(leader, _)| leader).filter(|it| it.waits_since.is_some());

@@ -1,7 +1,7 @@
-//! Says why a log lost a record that was in it, or a coordinator a commit that it had accepted.
+//! Diagnoses why a log lost a record, or a coordinator lost a commit that it had accepted.
 //!
-//! A leader was elected that did not have the record, every disk with it was wiped, its bytes were damaged, or the log came
-//! back shorter after a power loss.
+//! The possible causes: a leader was elected without the record, every disk that had it was wiped, its bytes were
+//! corrupted, or the log was shorter after a power loss.
 
 use retrial_history::{
     Event, EventId, FaultKind, GroupChange, LogChange, Loss as Stop, MachineEvent, NodeName,
@@ -21,11 +21,11 @@ use crate::case::Case;
 /// The loss of a record.
 pub(crate) struct Loss {
     pub reason: Reason,
-    /// The event after which the record was gone. Records that were lost by the same one share their evidence.
+    /// The event that removed the record. Records that were lost at the same event share their evidence.
     pub by: Option<EventId>,
 }
 
-/// Returns why the record is gone that was at the offset at `since`.
+/// Returns why the record that was at this offset at event `since` is gone.
 pub(crate) fn why_lost(
     case: &Case<'_>,
     partition: &TopicPartition,
@@ -35,7 +35,7 @@ pub(crate) fn why_lost(
     let replicas = case.invariants.replicas.partition(partition);
     let election = replicas.and_then(|replicas| lost_by_election(replicas, offset, since));
     if let Some(LostByElection { cause, election, why }) = election {
-        // The new leader may have had the record, and lost it to damage.
+        // The new leader may have had the record, and lost it to corruption.
         let leader = &case.history.event(election).node;
         let damage = cut_short(case, partition, offset, since).filter(|loss| {
             let is_own =
@@ -59,7 +59,7 @@ pub(crate) fn wiped(case: &Case<'_>, partition: &TopicPartition, since: EventId)
     Some(Loss { reason: Reason::new(Cause::WipedDisk, why), by: Some(last) })
 }
 
-/// Returns the damage to the record's bytes, or the recovery after which the log ended before it, with the reason for that.
+/// Returns the corruption of the record, or the recovery that cut the log before it, with its cause.
 fn cut_short(
     case: &Case<'_>,
     partition: &TopicPartition,
@@ -96,8 +96,8 @@ fn cut_short(
     Some(Loss { reason: Reason::new(cause, why), by: Some(recovery) })
 }
 
-/// Returns why a record disappeared that somebody had read, or was told about. A replica may have shown it before it was
-/// committed.
+/// Returns why a record disappeared that a client had read or seen acknowledged. A replica may have exposed it before
+/// it was committed.
 pub(crate) fn why_vanished(
     case: &Case<'_>,
     partition: &TopicPartition,
@@ -120,7 +120,7 @@ pub(crate) fn why_vanished(
     }
 }
 
-/// Returns why a group's coordinator did not know a commit any more that it had accepted.
+/// Returns why a group's coordinator lost a commit that it had accepted.
 pub(crate) fn why_commit_lost(
     case: &Case<'_>,
     group: &str,
@@ -132,7 +132,8 @@ pub(crate) fn why_commit_lost(
     loss.map_or(Cause::Unexplained.into(), |(cause, event)| reason(case, cause, event))
 }
 
-/// Returns the event by which a coordinator lost a commit: it deleted it, its log lost it, or its power failed.
+/// Returns the event at which a coordinator lost a commit: it deleted the offset, its log lost the record, or it lost
+/// power.
 pub(super) fn loss_of_commit<'a>(
     case: &Case<'a>,
     group: &str,
@@ -140,7 +141,7 @@ pub(super) fn loss_of_commit<'a>(
     accepted: EventId,
     then: EventId,
 ) -> Option<(Cause, &'a Event)> {
-    // The member learns of it later.
+    // `accepted` may be the member's event, which comes after the coordinator's.
     let until = &case.history.events[..=accepted.0 as usize];
     let commit = until.iter().rev().find(
         |event| matches!(event.kind.group(), Some((of, GroupChange::OffsetsCommitted { .. })) if **of == *group),
@@ -181,8 +182,8 @@ pub(super) fn loss_of_commit<'a>(
     }
 }
 
-/// Returns the partition and the offset in which the coordinator keeps a commit: the last that it appended before it
-/// accepted the commit.
+/// Returns where a commit is stored in `__consumer_offsets`: the coordinator's last append before it accepted the
+/// commit.
 fn record_of_commit<'a>(
     case: &Case<'a>,
     coordinator: &NodeName,
@@ -200,8 +201,9 @@ fn record_of_commit<'a>(
     })
 }
 
-/// Gives a violation without a cause an earlier loss of committed records: in the metadata, in its own partition, or in the
-/// topic of a coordinator. The lost record may be a marker or a decision, of which the history has no other trace.
+/// Attributes an unexplained violation to an earlier loss of committed records: in the metadata log, in its own
+/// partition, or in a coordinator's topic. The lost record may be a marker or a coordinator's decision, of which the
+/// history has no other trace.
 pub(crate) fn or_earlier_loss(case: &Case<'_>, violation: Violation) -> Violation {
     if violation.cause != Cause::Unexplained {
         return violation;
@@ -226,8 +228,8 @@ pub(crate) fn or_earlier_loss(case: &Case<'_>, violation: Violation) -> Violatio
     }
 }
 
-/// Returns the power loss by which the coordinators forgot a transactional producer, if it came after the producer had its
-/// identity and before `then`.
+/// Returns the power loss in which the coordinators lost a transactional producer's id, if it happened between
+/// `initTransactions()` and `then`.
 pub(super) fn loss_of_identity(
     case: &Case<'_>,
     producer: &NodeName,

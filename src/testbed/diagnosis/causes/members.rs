@@ -1,4 +1,4 @@
-//! Says how a member holds its group up, although the member does nothing any more.
+//! Diagnoses dead or silent members that block their group.
 
 use retrial_history::{Event, GroupChange, MachineEvent, RemovalReason};
 use retrial_invariants::{Evidence, Reason};
@@ -12,12 +12,13 @@ use crate::case::Case;
 /// Checks whether a member died before its first assignment, and was never removed.
 pub(super) fn dead_member(case: &Case<'_>, group: &str) -> Option<Reason> {
     let statics = &case.history.setup.groups.get(group)?.instance_ids;
-    // By member id: the machines of those that wait for their first assignment, and the ends of those that died.
+    // By member id: the machine of each member that awaits its first assignment, and the stop event of each one that
+    // died.
     let mut joining: SortedMap<&str, &str> = SortedMap::new();
     let mut dead: SortedMap<&str, &Event> = SortedMap::new();
     for event in &case.history.events {
         match event.kind.group().filter(|(named, _)| ***named == *group).map(|(_, change)| change) {
-            // A static member that comes back takes the place of its former id.
+            // A static member that returns replaces its former member id.
             Some(GroupChange::MemberJoined { member, client }) if !statics.contains_key(client) => {
                 joining.insert(member, client);
             }
@@ -43,7 +44,8 @@ pub(super) fn dead_member(case: &Case<'_>, group: &str) -> Option<Reason> {
     Some(Reason::new(Cause::DeadMemberKept, [Evidence::new(died.id, says)]))
 }
 
-/// Checks whether a static member has stopped, and its session is not over at the end. It keeps its partitions for so long.
+/// Checks whether a static member has stopped and its session has not expired by the end. It keeps its partitions until
+/// then.
 pub(super) fn absent_static_member(case: &Case<'_>, group: &str) -> Option<Reason> {
     let history = case.history;
     let statics = history.setup.groups.get(group)?.instance_ids.keys();

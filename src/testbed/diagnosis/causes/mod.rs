@@ -1,20 +1,22 @@
 //! Finds the cause of an anomaly.
 //!
-//! | the anomaly | module |
+//! | anomaly | module |
 //! |---|---|
-//! | a group did a record again | `again` |
-//! | a group never did a record, or passed it over | `never` |
-//! | a group does not go on | `behind` |
+//! | a group completed a record twice | `again` |
+//! | a group skipped a record, or never completed it | `never` |
+//! | a group makes no progress | `behind`, `members` |
 //! | a real program dropped, repeated or reordered work, or hangs | `programs` |
-//! | Kafka did not accept a record, or it never got one | `refused` |
+//! | a send failed, or never left the client | `refused`, `delays` |
 //! | a log lost a record, or a coordinator a commit | `lost` |
-//! | a transaction did not end as its program was told | `transactions` |
-//! | records are duplicated, or not in the order in which they were sent | `order` |
-//! | a share group did a record again, or never | `shares` |
+//! | a transaction's outcome differs from the one reported to its program | `transactions` |
+//! | records are duplicated, or not in send order | `order` |
+//! | a share group completed a record twice, or never | `shares` |
 //!
-//! The order of events decides. Of all that could have led to the anomaly, the first is the cause, because the rest followed
-//! from it. A member that is too slow loses its partition, then its commit is refused, and then its program dies of that
-//! error: its slowness is the cause, and not its death. What was over before it did any harm does not count.
+//! `words` formats events as evidence.
+//!
+//! Of all events that could have led to the anomaly, the earliest is the cause, because the others followed from it.
+//! For example, a slow member loses its partition, its commit is rejected, and its program exits with that error: the
+//! cause is the slowness, not the exit. A problem that ended before it did any harm is ignored.
 
 mod again;
 mod behind;

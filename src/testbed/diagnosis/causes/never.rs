@@ -1,8 +1,7 @@
-//! Says why a group never did a record that it was owed.
+//! Diagnoses why a group never completed a required record.
 //!
-//! Something passed the record over: a commit behind it, a start at the end of the log, or the record's deletion. The first
-//! of them counts. If there is none, the record is still before the group, and `behind` knows why the group does not get
-//! there.
+//! The record may have been skipped by a commit past it, a reset to the log end, or its deletion. The earliest of these
+//! is the cause. If there is none, the group has not reached the record, and `behind` diagnoses the stall.
 
 use retrial_guarantees::{Required, Survival};
 use retrial_history::{
@@ -17,14 +16,14 @@ use super::lost::why_lost;
 use super::transactions::{why_it_is_aborted, why_without_effect};
 use crate::case::Case;
 
-/// The events that explain why a record was never done. Records with equal ones share a chain.
+/// The events that explain why a record was never completed. Records with the same events share their evidence.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub(crate) struct Missed<'a> {
-    /// `None` if nothing passed the record over.
+    /// `None` if nothing skipped the record.
     pub cause: Option<Cause>,
     /// The poll from whose batch it was lost.
     pub delivered: Option<EventId>,
-    /// The commit, position or deletion that passed it.
+    /// The commit, position or deletion that skipped it.
     pub passed: Option<EventId>,
     /// The member that made that commit or position.
     pub by: Option<&'a str>,
@@ -34,8 +33,8 @@ pub(crate) struct Missed<'a> {
 
 const END: EventId = EventId(u32::MAX);
 
-/// Returns why the group never did the record. The second value is the handler's failure, the hand-off to a worker, or the
-/// end of the transaction, if that is the cause.
+/// Returns why the group never completed the record. The second value is the handler's failure, the hand-off to a
+/// worker, or the end of the transaction, if that is the cause.
 pub(crate) fn why_never<'a>(
     case: &Case<'a>,
     group: &str,
@@ -96,7 +95,7 @@ pub(crate) fn why_lost_first(
     Some(Reason::new(cause, why.into_iter().chain([acked])))
 }
 
-/// Returns why a record that a member had received was not done, given the commit that passed it.
+/// Returns why a record that a member had received was not completed, given the commit that passed it.
 fn why_undone(
     case: &Case<'_>,
     group: &str,
@@ -111,8 +110,8 @@ fn why_undone(
         .or_else(|| why_dropped(case, group, place, delivered, commit))
 }
 
-/// Returns the reset by which the group lost the record: it came before the commit that passed the record. A member that
-/// had received the record before had neither done nor dropped it.
+/// Returns the offset reset that skipped the record, if it preceded the commit past the record and no member had
+/// already received and dropped the record.
 fn lost_by_reset<'a>(
     case: &Case<'a>,
     group: &str,
@@ -141,10 +140,11 @@ pub(crate) fn lost_before(
     lost_by_election(case.invariants.replicas.partition(acked.partition)?, acked.offset, commit)
 }
 
-/// Returns how the log lost another record that the group had received at this offset before `passed`.
+/// Returns how the log lost a different record that the group had received at this offset before `passed`.
 ///
-/// After two unclean elections in turn the first leader's records are back. KIP-320 does not take a consumer back to them:
-/// the leader answers with the end of an earlier epoch than that of the position, and the consumer compares only offsets.
+/// After two successive unclean elections the first leader's records are back in the log. KIP-320 does not rewind a
+/// consumer to them: the leader responds with the end offset of an earlier epoch than the position's, and the consumer
+/// compares only offsets.
 fn lost_in_place(
     case: &Case<'_>,
     group: &str,
@@ -158,8 +158,8 @@ fn lost_in_place(
     lost_by_election(case.invariants.replicas.partition(partition)?, offset, *poll)
 }
 
-/// Returns why a commit passed a record that was not done yet. `delivered` is the last poll before it that returned the
-/// record.
+/// Returns why a commit passed a record that was not yet completed. `delivered` is the last poll before it that
+/// returned the record.
 pub(super) fn why_passed(
     case: &Case<'_>,
     group: &str,
@@ -180,7 +180,7 @@ pub(super) fn why_passed(
     dropped.map_or(Cause::Unexplained, |(cause, _)| cause)
 }
 
-/// Returns why a member began behind a record that the group had not received.
+/// Returns why a member started past a record that the group had not received.
 pub(crate) fn why_begun_behind(
     case: &Case<'_>,
     group: &str,
@@ -221,7 +221,7 @@ fn why_passed_unread(
     let has_begun = positions.any(|it| it.id < commit.event && *it.node == *commit.member);
     match case.is_member(group, commit.member) {
         false => Cause::OffsetsReset,
-        // The member still had its position in the topic before.
+        // The member still had its position from before the topic was recreated.
         true if case.incarnations.is_again(partition, incarnation) && !has_begun => {
             Cause::TopicDeleted
         }
@@ -229,8 +229,8 @@ fn why_passed_unread(
     }
 }
 
-/// Returns why a record that a member had received was dropped, given the commit that passed it. `None` if it was not: the
-/// member still has it, or has to read it again.
+/// Returns why a received record was dropped, given the commit that passed it. Returns `None` if it was not dropped:
+/// the member still has it, or will read it again.
 fn why_dropped(
     case: &Case<'_>,
     group: &str,
@@ -290,8 +290,8 @@ fn after_rejected_call(
     }
 }
 
-/// Returns the handler's failure after which the loop dropped the record. It is the record's own, or one of its batch
-/// after which no other record of the batch was begun.
+/// Returns the handler failure after which the loop dropped the record: a failure on the record itself, or one in its
+/// batch after which no other record of the batch was started.
 fn dropping_failure(
     case: &Case<'_>,
     delivered: EventId,
@@ -317,7 +317,7 @@ fn dropping_failure(
     (is_dropped && (passed.is_some() || polls_on)).then_some(failure)
 }
 
-/// True if the handler began the record again on which it had failed.
+/// True if the handler retried the record on which it had failed.
 fn is_same_record(case: &Case<'_>, failure: EventId, begun: EventId) -> bool {
     match (&case.history.event(failure).kind, &case.history.event(begun).kind) {
         (

@@ -1,4 +1,4 @@
-//! Says why a log has two copies of a record, or has it behind one that was sent later.
+//! Diagnoses why a log has two copies of a record, or has it after a record that was sent later.
 
 use retrial_history::{ClientEvent, Event, RecordId};
 use retrial_invariants::{Evidence, Reason};
@@ -7,7 +7,8 @@ use retrial_types::TopicPartition;
 
 use crate::case::Case;
 
-/// Returns why the log, or a group's sink, has both of these attempts at a record. Equal ones are one attempt.
+/// Returns why the log, or a group's sink, has both of these attempts at a record. If they are equal, a single attempt
+/// was duplicated.
 pub(crate) fn why_doubled(
     case: &Case<'_>,
     [one, other]: [&RecordId; 2],
@@ -32,7 +33,7 @@ pub(crate) fn why_doubled(
     Reason::new(cause, sent.into_iter().chain(retry))
 }
 
-/// Returns why a record is behind one that was sent later, with the retry or the end of its process if there was one.
+/// Returns why a record follows one that was sent later, with the retry or the process exit that explains it.
 pub(crate) fn why_out_of_order<'a>(
     case: &Case<'a>,
     partition: &TopicPartition,

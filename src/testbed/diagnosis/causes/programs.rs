@@ -1,4 +1,5 @@
-//! Finds causes that lie in a real program. Its inner state is hidden, so they rest on what it received, sent and showed.
+//! Finds causes within a real program. Its internal state is hidden, so they are inferred from what it received and
+//! sent, and from its effects.
 
 use retrial_guarantees::{CopyRepeated, DoneOutOfOrder, Place};
 use retrial_history::{Event, EventId, Fate, ProgramEvent, RecordId};
@@ -17,7 +18,8 @@ use super::{
 };
 use crate::case::Case;
 
-/// Returns why a record is not done although the group sent an output for it: that was lost, aborted or never accepted.
+/// Returns why a record is not completed although the group sent an output for it: the output was lost, aborted or
+/// never accepted.
 pub(crate) fn why_output_missing(
     case: &Case<'_>,
     group: &str,
@@ -35,7 +37,7 @@ pub(crate) fn why_output_missing(
             reason.why.push(Evidence::new(acked.event, says));
             reason
         }
-        // Without a commit the record comes again, so the group's standstill is the cause.
+        // Without a commit the record would be redelivered, so the cause is that the group stalled.
         _ if !case.runs_programs(group) || commit.is_none() => return None,
         (_, Some(transaction)) => why_aborted(case, group, transaction, commit?),
         (_, None) => why_unaccepted(case, output, sent)?,
@@ -47,7 +49,7 @@ pub(crate) fn why_output_missing(
     Some(Reason::new(reason.cause, reason.why))
 }
 
-/// True if the output is in a log, and consumers with `read_committed` get it.
+/// True if the output is in a log and visible to `read_committed` consumers.
 fn counts(case: &Case<'_>, output: &RecordId) -> bool {
     let mut places = case.transactions.places(output).iter();
     case.is_logged(output)
@@ -73,7 +75,7 @@ fn why_aborted(
     Reason::new(cause, [Evidence::new(transaction.over, says)])
 }
 
-/// Returns why a record that left the program got into no log.
+/// Returns why a record that the program sent is in no log.
 fn why_unaccepted(case: &Case<'_>, output: &RecordId, sent: &Event) -> Option<Reason> {
     let mut found = None;
     each_given_up(case, &output.producer, |record, given_up| {
@@ -91,8 +93,9 @@ fn why_unaccepted(case: &Case<'_>, output: &RecordId, sent: &Event) -> Option<Re
         .or_else(|| Some(why_never_sent(case.history.event(case.stop_after(&sent.node, sent.id)?))))
 }
 
-/// Tells apart why a real program committed past a record that it had received and not done. `None` if it did the record
-/// later, or stopped while it may still have had it in hand: then the commit came too early.
+/// Returns why a real program committed past a record that it had received but not completed. Returns `None` if it
+/// completed the record later, or stopped while it may still have been processing it: in those cases the commit was
+/// premature.
 pub(crate) fn why_dropped_by_program(
     case: &Case<'_>,
     group: &str,
@@ -108,7 +111,7 @@ pub(crate) fn why_dropped_by_program(
     let node = &poll.node;
     let place = at(partition, offset);
     let stop = case.stop_after(node, poll.id).unwrap_or(END);
-    // A process that finishes records from after the commit has moved on.
+    // A process that finishes records received after the commit has moved on.
     let has_moved_on = case.ledgers.seen_by(group).any(|later| {
         let mut done =
             later.entry.processed.iter().filter(|it| case.history.event(**it).node == *node);
@@ -153,8 +156,8 @@ pub(crate) fn why_dropped_by_program(
     Some(Reason::new(cause, why))
 }
 
-/// Returns a call that a service accepted without doing its work, at the time when the record had its turn: after the
-/// member had finished the records before it, and before it finished a later one.
+/// Returns a call that a service accepted without doing the work, made while this record was being processed: after the
+/// member had finished the earlier records, and before it finished a later one.
 fn deduplicated_call<'a>(
     case: &Case<'a>,
     group: &str,
@@ -201,7 +204,8 @@ pub(crate) fn why_committed(
     of_program.unwrap_or(cause.into())
 }
 
-/// Returns why a group did one piece of work from two places: its producer wrote it twice, or the group forwarded it twice.
+/// Returns why a group completed one piece of work from two copies: its producer wrote it twice, or the group forwarded
+/// it twice.
 pub(crate) fn why_copies_done(case: &Case<'_>, group: &str, anomaly: &CopyRepeated<'_>) -> Reason {
     let ids =
         anomaly.copies.map(|(it, _)| it.entry.record.as_ref().expect("copies have an identity"));
@@ -217,7 +221,7 @@ pub(crate) fn why_copies_done(case: &Case<'_>, group: &str, anomaly: &CopyRepeat
     let Some(original) = seen.find(|it| it.entry.record.as_ref() == Some(originals[0])) else {
         return Cause::Unexplained.into();
     };
-    // The group was done with the original when it sent the copy.
+    // Sending the copy completed the original.
     let mut done = [0, 1].map(|copy| match case.sent(ids[copy]) {
         Some(sent) if ids[copy] != originals[copy] => sent,
         _ => anomaly.copies[copy].1,

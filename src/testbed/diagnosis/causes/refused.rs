@@ -1,7 +1,7 @@
-//! Says why Kafka did not accept a record, or why it never got one.
+//! Diagnoses why Kafka did not accept a record, or never received it.
 //!
-//! Most errors say it themselves. A time-out says only that time has passed: what held the record up until then is its
-//! reason. An outdated producer is not told why it is outdated, but its coordinator knows.
+//! Most errors name their cause. For a timeout, the cause is whatever delayed the record. A fenced producer's error
+//! does not say why it was fenced, so that is inferred from the coordinator's events.
 
 use retrial_history::{
     Event, EventId, Failure, Loss, MachineEvent, Outcome, ProgramEvent, RecordId, TransactionResult,
@@ -18,10 +18,10 @@ use super::transactions::why_outdated;
 use super::words::{is_held_up, said_end, shown};
 use crate::case::Case;
 
-/// Returns the cause that an exception of the Java client stands for; `None` if it does not say.
+/// Returns the cause that an exception of the Java client implies, if any.
 fn cause_of(error: &Failure) -> Option<Cause> {
     let name = error.root.as_ref().unwrap_or(&error.name);
-    // A text in brackets says more about the same exception.
+    // The name may be followed by details in brackets.
     Some(match name.split(' ').next()? {
         "NotEnoughReplicasException" | "NotEnoughReplicasAfterAppendException" => {
             Cause::NotEnoughReplicas
@@ -43,9 +43,9 @@ fn cause_of(error: &Failure) -> Option<Cause> {
     })
 }
 
-/// A record that a client gave up.
+/// A send that failed, or ended with an unknown outcome.
 pub(crate) struct GivenUp<'r, 'a> {
-    /// The event by which the program learnt it.
+    /// The event that reported the failure to the program.
     pub event: &'a Event,
     pub error: &'a Failure,
     pub sent: EventId,
@@ -53,7 +53,7 @@ pub(crate) struct GivenUp<'r, 'a> {
     pub delays: &'r Delays<'a>,
 }
 
-/// Calls `visit` for each record that the producer gave up, in order.
+/// Calls `visit` for each failed send of the producer, in order.
 pub(crate) fn each_given_up<'a>(
     case: &Case<'a>,
     producer: &str,
@@ -78,7 +78,7 @@ pub(crate) fn why_given_up(case: &Case<'_>, record: &GivenUp<'_, '_>) -> Reason 
     let retry = record.retry();
     let own = cause_of(record.error);
     let told = match own {
-        // The last answer of a broker may say more.
+        // The broker's last response may be more specific.
         None | Some(Cause::NoLeader | Cause::BufferFull) => {
             retry.and_then(|retry| cause_of(retry.error)).or(own)
         }
@@ -86,7 +86,7 @@ pub(crate) fn why_given_up(case: &Case<'_>, record: &GivenUp<'_, '_>) -> Reason 
     };
     let place = record.out_of_reach(case);
     let then = record.event.id;
-    // A topic that is made again may have fewer partitions.
+    // A recreated topic may have fewer partitions.
     let deleted = place.and_then(|it| case.incarnations.at(&it, then).deleted_before(then));
     let found = match (told, deleted) {
         (None | Some(Cause::NoLeader), Some(deleted)) => {
@@ -99,7 +99,7 @@ pub(crate) fn why_given_up(case: &Case<'_>, record: &GivenUp<'_, '_>) -> Reason 
         (Some(Cause::ProducerExpired), _) => loss_of_identity(case, node, record.event.id),
         (Some(_), _) => None,
     };
-    // An outdated producer is not always fenced by another one.
+    // A stale epoch does not always mean that another producer took over.
     let told = told.filter(|told| *told != Cause::Fenced).unwrap_or(Cause::Unexplained);
     let cause = found.as_ref().map_or(told, |(cause, _)| *cause);
     let retry = retry.and_then(|retry| said_retry(retry, node, record.sent, cause));
@@ -136,8 +136,8 @@ impl GivenUp<'_, '_> {
         self.delays.retry(self.partition(), self.sent)
     }
 
-    /// Returns why the record had to wait: for a marker, or for a leader whose disk failed. If the leader was there, returns
-    /// what took the record's time: a replica that copied nothing, or a pause of the program itself.
+    /// Returns what delayed the record: a missing marker, or a leader whose disk failed. If the leader was available,
+    /// it is a replica that did not replicate, or a pause of the program itself.
     fn delay(&self, case: &Case<'_>) -> Option<(Cause, Evidence)> {
         if let Some(found) = self.missing_marker(case) {
             return Some(found);
@@ -158,10 +158,10 @@ impl GivenUp<'_, '_> {
         is_first.then_some((Cause::Paused, pause))
     }
 
-    /// Returns why the producer's transaction before lacks a marker.
+    /// Returns why the producer's previous transaction lacks a marker.
     fn missing_marker(&self, case: &Case<'_>) -> Option<(Cause, Evidence)> {
         let (refused, error) = refused_marker(case, &self.event.node, self.event.id)?;
-        // A new coordinator does not tell of a marker that it wrote at once.
+        // A new coordinator does not report a marker that it wrote on the first attempt.
         if self.delays.acked_since(refused.id) {
             return None;
         }
@@ -169,8 +169,8 @@ impl GivenUp<'_, '_> {
         Some((cause, shown(case, refused)))
     }
 
-    /// Returns what kept the producer from the partition's leader, if it did not reach that: there was no such topic yet, or
-    /// there was a fault on its links, or a broker was down.
+    /// Returns what kept the producer from reaching the partition's leader: the topic did not exist yet, there was a
+    /// network fault, or a broker was down.
     pub(crate) fn said_obstacle(&self, case: &Case<'_>, cause: Cause) -> Option<Evidence> {
         if !matches!(cause, Cause::NoLeader | Cause::BufferFull) {
             return None;
@@ -232,7 +232,7 @@ pub(crate) fn why_never_sent(end: &Event) -> Reason {
     Reason::new(Cause::NeverSent, [Evidence::new(end.id, says)])
 }
 
-/// Returns why the program never began to send: `initTransactions()` failed with this error.
+/// Returns why the program never started sending: `initTransactions()` failed with this error.
 pub(crate) fn why_not_started(case: &Case<'_>, event: &Event, error: &Failure) -> Reason {
     let says = format!("initTransactions() of {} failed with {error}", event.node);
     let failed = Evidence::new(event.id, says);
@@ -242,8 +242,7 @@ pub(crate) fn why_not_started(case: &Case<'_>, event: &Event, error: &Failure) -
     }
 }
 
-/// Returns why a transaction was aborted that its program did not want to abort. `refused` has the records that its client
-/// gave up, with the causes.
+/// Returns why a transaction was aborted against its program's intent. `refused` has the cause of each failed send.
 pub(crate) fn why_uncommitted(
     case: &Case<'_>,
     transaction: &Transaction<'_>,
@@ -262,7 +261,7 @@ pub(crate) fn why_uncommitted(
                 None => format!("{node} ended before it asked to commit it"),
             };
             why.push(Evidence::new(transaction.over, says));
-            // The id of a process that has ended is free for another program.
+            // Once a process has ended, another program may take its transactional id.
             match &outdated {
                 Some((Cause::TransactionTimeout, _)) => Cause::TransactionTimeout,
                 _ => Cause::NeverSent,
@@ -281,7 +280,7 @@ pub(crate) fn why_uncommitted(
     Reason::new(cause, why)
 }
 
-/// Returns the last failure of the call that asked to commit the transaction.
+/// Returns the last failure of the call to commit the transaction.
 fn failure<'a>(case: &Case<'a>, transaction: &Transaction<'_>) -> Option<(EventId, &'a Failure)> {
     let asked = transaction.commit_asked?;
     let during = &case.history.events[asked.0 as usize..=transaction.over.0 as usize];

@@ -1,7 +1,7 @@
-//! Says why a share group did a record again, or never.
+//! Diagnoses why a share group completed a record twice, or never.
 //!
-//! Each delivery of a record is a lock at a leader. A record comes again because the lock of its earlier delivery ended
-//! without an acknowledgement. It is never done because its last delivery ended for good all the same.
+//! Each delivery of a record is a lock at a leader. A record is redelivered if the previous lock ended without an
+//! acknowledgement. It is never completed if its last delivery was settled although the work was not done.
 
 use std::ops::Deref;
 
@@ -19,7 +19,7 @@ use super::never::{Missed, lost_before, why_lost_first};
 use super::{behind::why_behind, words::said};
 use crate::case::Case;
 
-/// A share group, with the model around it.
+/// A share group, with the rest of the model.
 pub(crate) struct Queue<'i, 'a> {
     pub case: &'i Case<'a>,
     pub group: &'i str,
@@ -103,7 +103,7 @@ impl<'i, 'a> Queue<'i, 'a> {
         })
     }
 
-    /// Returns why the group never did the record.
+    /// Returns why the group never completed the record.
     pub(crate) fn why_never(&self, required: Required<'a>) -> Reason {
         let case = self.case;
         if let Some(lost) = why_lost_first(case, required, &Missed::default()) {
@@ -149,7 +149,8 @@ impl<'i, 'a> Queue<'i, 'a> {
         }
     }
 
-    /// Returns why the group does not get to the record. It commits no offsets, and has no rebalances that stop it.
+    /// Returns why the group does not reach the record. Share groups commit no offsets, and their rebalances do not
+    /// stop consumption.
     pub(crate) fn why_behind(&self, partition: &TopicPartition, offset: Offset) -> Reason {
         let reason = why_behind(self.case, self.group, (partition, offset));
         match reason.cause {
@@ -159,8 +160,8 @@ impl<'i, 'a> Queue<'i, 'a> {
         }
     }
 
-    /// True if members run, and no handler has failed in the minute before the trial stood still. A record on which one had
-    /// failed earlier should have come again, or have been given up.
+    /// True if members are running and no handler failed in the minute before the trial stalled. A record that failed
+    /// earlier should have been redelivered or archived by then.
     fn is_idle(&self) -> bool {
         let history = self.case.history;
         let Some(end) = self.case.stood_still.map(|end| history.event(end)) else { return false };
@@ -172,7 +173,7 @@ impl<'i, 'a> Queue<'i, 'a> {
     }
 }
 
-/// Returns what the event says about a share group.
+/// Describes an event of a share group.
 fn said_of_share(case: &Case<'_>, event: &Event) -> String {
     let node = &event.node;
     match &event.kind {

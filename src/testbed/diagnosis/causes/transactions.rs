@@ -1,4 +1,5 @@
-//! Says why a transaction did not end as its program was told, and what its end did to a group.
+//! Diagnoses why a transaction's outcome differs from the one reported to its program, and how its end affected a
+//! group.
 
 use retrial_history::{
     ClientEvent, DecisionReason, Event, EventId, Fate, NodeName, TransactionChange,
@@ -11,7 +12,7 @@ use retrial_types::{Offset, TopicPartition};
 
 use crate::case::Case;
 
-/// Returns why a record counts, or keeps its transaction open, although its program never committed it.
+/// Returns why a record is visible, or keeps its transaction open, although its program never committed it.
 pub(crate) fn why_it_counts(
     case: &Case<'_>,
     transaction: &Transaction<'_>,
@@ -55,7 +56,7 @@ pub(crate) fn why_it_counts(
     Reason::new(cause, [Evidence::new(event, says)])
 }
 
-/// Returns why a record does not count, although its program was told that it is committed.
+/// Returns why a record is not visible, although the commit of its transaction succeeded.
 pub(crate) fn why_it_is_aborted(case: &Case<'_>, transaction: &Transaction<'_>) -> Reason {
     let Some((event, reason)) = decision(case, transaction, TransactionResult::Abort) else {
         return Cause::Unexplained.into();
@@ -70,7 +71,7 @@ pub(crate) fn why_it_is_aborted(case: &Case<'_>, transaction: &Transaction<'_>) 
     Reason::new(cause, [Evidence::new(event, says)])
 }
 
-/// Returns the first process that took the transactional id over from the transaction's own.
+/// Returns the event at which the next process took over the transactional id.
 fn replacement(case: &Case<'_>, transaction: &Transaction<'_>) -> Option<EventId> {
     let mut later = case.transactions.initialised.iter().filter(|(event, _, id)| {
         *event > transaction.initialised && *id == transaction.transactional_id
@@ -78,8 +79,8 @@ fn replacement(case: &Case<'_>, transaction: &Transaction<'_>) -> Option<EventId
     later.next().map(|(event, ..)| *event)
 }
 
-/// Returns the coordinator's decision of this kind during the transaction, before its program asked to commit it. Later
-/// decisions are about the process that took its transactional id over.
+/// Returns the coordinator's decision with this result during the transaction. A commit counts only if it preceded the
+/// program's request. Later decisions concern the process that took over the transactional id.
 fn decision(
     case: &Case<'_>,
     transaction: &Transaction<'_>,
@@ -89,7 +90,7 @@ fn decision(
         (TransactionResult::Commit, Some(asked)) => asked,
         _ => transaction.over,
     };
-    // The new process lets the coordinator abort the transaction before it has the id.
+    // The coordinator aborts the open transaction before the new process has the id.
     let until = match wanted {
         TransactionResult::Commit => {
             replacement(case, transaction).map_or(until, |at| at.min(until))
@@ -109,8 +110,8 @@ fn decision(
     })
 }
 
-/// Returns the event by which the work on a record and its offset came apart: their transaction was aborted, or it was
-/// committed without the offset. `done` is the event that did the record.
+/// Returns the event that separated the work on a record from its offset commit: their transaction was aborted, or was
+/// committed without the offset. `done` is the event that completed the record.
 pub(super) fn parted_from_offset<'a>(
     case: &Case<'a>,
     (partition, offset): (&TopicPartition, Offset),
@@ -128,7 +129,7 @@ pub(super) fn parted_from_offset<'a>(
     Some((Cause::ReprocessedAfterAbort, case.history.event(ended)))
 }
 
-/// True if a member took up its position while the record's offset was in an open transaction, which was committed later.
+/// True if a member set its position while the record's offset was in an open transaction, which was committed later.
 pub(super) fn is_pending(
     case: &Case<'_>,
     (partition, offset): (&TopicPartition, Offset),
@@ -167,8 +168,8 @@ pub(super) fn why_without_effect(
     })
 }
 
-/// Returns the position that a member took from its coordinator between the two transactions, if it is behind the record.
-/// The program has done its part then.
+/// Returns the position that a member got from its coordinator between the two transactions, if it is past the record.
+/// In that case the program rewound correctly, and the committed offset was wrong.
 fn rewound_behind(
     case: &Case<'_>,
     (partition, offset): (&TopicPartition, Offset),
@@ -185,7 +186,7 @@ fn rewound_behind(
     (is_behind && is_simulated).then_some(last.id)
 }
 
-/// Returns why Kafka refused a process as outdated: a coordinator ended its transaction, or another program got its
+/// Returns why Kafka fenced a process: a coordinator ended its transaction, or another program took its
 /// `transactional.id`.
 pub(super) fn why_outdated(
     case: &Case<'_>,
@@ -203,7 +204,7 @@ pub(super) fn why_outdated(
         let says = format!("{other} became the producer with transactional.id {id}");
         return Some((Cause::Fenced, Evidence::new(*next, says)));
     }
-    // The other program may not have learnt that it had the id, because a third process took it.
+    // The other program may never have learnt that it had the id, because a third process took it.
     let transaction = case.transactions.at(node, error)?;
     let (event, reason) = decision(case, transaction, TransactionResult::Abort)?;
     let says = format!("another program asked for transactional.id {id}");
@@ -211,7 +212,7 @@ pub(super) fn why_outdated(
     is_replaced.then(|| (Cause::Fenced, Evidence::new(event, says)))
 }
 
-/// Returns how a coordinator ended the transaction in which a program had an error, before the program asked for that.
+/// Returns how a coordinator ended the transaction in which a program had an error, before the program requested that.
 fn ended_before(case: &Case<'_>, node: &NodeName, error: EventId) -> Option<(Cause, Evidence)> {
     let transaction = case.transactions.at(node, error)?;
     let results = [TransactionResult::Abort, TransactionResult::Commit];

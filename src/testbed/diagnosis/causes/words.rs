@@ -1,4 +1,4 @@
-//! Describes events as the evidence of a verdict.
+//! Formats events as evidence.
 
 use retrial_history::{
     BrokerEvent, ClientEvent, ClusterEvent, Event, EventKind, FaultKind, GroupChange, LogChange,
@@ -12,7 +12,7 @@ use retrial_types::{Offset, TopicPartition};
 
 use crate::case::Case;
 
-/// Returns the event as evidence, in the words of [`said`].
+/// Returns the event as evidence, described by [`said`].
 pub(crate) fn shown(case: &Case<'_>, event: &Event) -> Evidence {
     Evidence::new(event.id, said(case, event))
 }
@@ -22,7 +22,7 @@ pub(super) fn reason(case: &Case<'_>, cause: Cause, event: &Event) -> Reason {
     Reason::new(cause, [shown(case, event)])
 }
 
-/// Returns what the event says about a group: `billing/1 crashed`.
+/// Describes an event in one phrase: `billing/1 crashed`.
 pub(crate) fn said(case: &Case<'_>, event: &Event) -> String {
     use TransactionChange::{Decided, MarkerRefused};
     let node = &event.node;
@@ -146,7 +146,8 @@ pub(crate) fn said_end(loss: Loss) -> &'static str {
     }
 }
 
-/// Returns the last fault in a tenure that kept the member from its work or from its coordinator.
+/// Returns the last fault in an ownership interval that kept the member from processing or from reaching its
+/// coordinator.
 pub(super) fn said_fault(case: &Case<'_>, tenure: &Tenure<'_>) -> Option<Evidence> {
     let ended = tenure.ended.filter(|event| {
         matches!(event.kind.group(), Some((_, GroupChange::MemberLeft { .. })))
@@ -172,7 +173,7 @@ pub(super) fn is_held_up(node: &str, fault: &Event) -> bool {
     }
 }
 
-/// Returns why the group rebalanced, if a rebalance ended the tenure.
+/// Returns why the group rebalanced, if a rebalance ended the ownership interval.
 pub(super) fn said_rebalance(
     case: &Case<'_>,
     group: &str,
@@ -230,7 +231,7 @@ fn said_position(
     format!("{node} began {partition} at its {end}, {offset}: {reason}")
 }
 
-/// Returns the position that a reset replaced, if the log did not have it.
+/// Returns the position that a reset replaced, if it was out of range.
 fn out_of_range(case: &Case<'_>, reset: &Event, partition: &TopicPartition) -> Option<Offset> {
     let (position, since) = case.position(&reset.node, partition, reset.id)?;
     let mut errors =
@@ -240,7 +241,7 @@ fn out_of_range(case: &Case<'_>, reset: &Event, partition: &TopicPartition) -> O
         .then_some(position)
 }
 
-/// Says that two members have the same `group.instance.id`, if they do. The coordinator then fences the older one.
+/// Returns a message if two members have the same `group.instance.id`. The coordinator then fences the older one.
 pub(crate) fn said_instance(
     case: &Case<'_>,
     group: &str,

@@ -1,4 +1,4 @@
-//! Describes records that a group did twice or never, and commits that passed them.
+//! Describes records that a group completed twice or never, and commits that passed them.
 
 use retrial_guarantees::{CommitAhead, CopyRepeated, Measure, Repeated, Unprocessed};
 use retrial_history::MachineEvent;
@@ -23,7 +23,7 @@ pub(super) fn verb(measure: Measure) -> &'static str {
     }
 }
 
-/// Words the anomalies of one group.
+/// Describes the anomalies of one group.
 struct Describer<'i, 'a> {
     case: &'i Case<'a>,
     group: &'i str,
@@ -31,7 +31,7 @@ struct Describer<'i, 'a> {
     verb: &'static str,
 }
 
-/// Records that were done again for the same reason and share a violation: their offsets, and the first of them.
+/// Records that were repeated for the same reason and share a violation: their offsets, and the first of them.
 struct Repetitions<'i, 'a> {
     offsets: Vec<Offset>,
     first: Repetition<'i>,
@@ -92,7 +92,7 @@ pub(super) fn unprocessed<'a>(
     all: &[Unprocessed<'a>],
 ) -> Vec<Violation> {
     let describer = Describer::new(case, group, all[0].measure);
-    // Records that something passed over, and those that have a reason of their own.
+    // Records that were skipped, and records with a cause of their own.
     let mut passed = SortedMap::new();
     let mut others: SortedMap<_, (Vec<Offset>, Reason)> = SortedMap::new();
     for &Unprocessed { record, effect, .. } in all {
@@ -203,7 +203,7 @@ impl<'i, 'a> Describer<'i, 'a> {
             why.push(Evidence::new(became, self.said_passing(became, partition, &lost, None)));
         }
         if let Some(passed) = passed {
-            // A commit of the records that were there before did not pass over these.
+            // The commit covered the records that were at these offsets earlier, not these.
             let lost = if replaced { "" } else { &*lost };
             why.push(Evidence::new(passed, self.said_passing(passed, partition, lost, by)));
             let last = passed.max(delivered.unwrap_or(passed));
@@ -231,7 +231,7 @@ impl<'i, 'a> Describer<'i, 'a> {
         self.never(partition, &offsets, cause.into()).with(why)
     }
 
-    /// Returns how the member that passed the records over stopped, and where its replacement began.
+    /// Returns how the member that skipped the records stopped, and where its replacement started.
     fn replacement(
         &self,
         partition: &TopicPartition,

@@ -1,4 +1,4 @@
-//! Describes anomalies of the logs at the end.
+//! Describes anomalies of the final logs.
 
 use retrial_guarantees::{
     AppendedOutOfOrder, DeletedEarly, DuplicateAppend, KeySplit, Logged, LostWrite, Place,
@@ -84,7 +84,7 @@ pub(super) fn out_of_order(case: &Case<'_>, all: &[AppendedOutOfOrder<'_>]) -> V
     breaches.into_violations()
 }
 
-/// Returns the attempt whose send decides the record's place in the order.
+/// Returns the attempt whose send determines the record's position in the send order.
 pub(super) fn original(id: &RecordId, cause: Cause) -> RecordId {
     RecordId { attempt: if cause == Cause::Resent { 1 } else { id.attempt }, ..id.clone() }
 }

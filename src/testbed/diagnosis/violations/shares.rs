@@ -15,7 +15,7 @@ use crate::causes::Queue;
 /// A partition, a cause, and the events that show it.
 type Chain<'a> = (&'a TopicPartition, Cause, Vec<EventId>);
 
-/// Records that break a guarantee. Those of one partition with the same chain of events share a violation.
+/// Records that violate a guarantee. Those of one partition with the same chain of events share a violation.
 #[derive(Default)]
 struct BrokenRecords<'a>(SortedMap<Chain<'a>, (Reason, Vec<Offset>)>);
 
@@ -37,7 +37,7 @@ impl<'a> BrokenRecords<'a> {
     }
 }
 
-/// Returns `None` for anomalies that any group has in the same way.
+/// Returns `None` for anomalies that are described in the same way as for other groups.
 pub(super) fn describe<'a>(
     queue: &Queue<'_, 'a>,
     anomalies: &'a Anomalies<'a>,
@@ -108,11 +108,11 @@ fn lagging(queue: &Queue<'_, '_>, anomaly: &Lagging<'_>) -> Violation {
 
 fn why_redelivered(queue: &Queue<'_, '_>, anomaly: &Redelivered<'_>) -> Reason {
     let Redelivered { place, confirmed, hold: &Hold { acquired, load, .. } } = *anomaly;
-    // A leader that does not know of its successor yet still gives out what it has.
+    // A deposed leader keeps delivering records until it learns of its successor.
     let mut loads = queue.holds_of(place.0, place.1).iter().filter_map(|it| it.load);
     let successor =
         loads.rfind(|it| it.id < confirmed.id && load.is_some_and(|own| own.id < it.id));
-    // An operator's client tries for a minute.
+    // The operator's admin client retries for a minute.
     let order = load.and_then(|load| queue.order_before(load));
     let order = order.filter(|order| order.at + A_MINUTE > confirmed.at);
     let cause = match (order, successor) {
@@ -132,7 +132,7 @@ fn why_late(queue: &Queue<'_, '_>, anomaly: &DoneOutOfOrder<'_>) -> Reason {
     let cause = match holds {
         [_, _, ..] => Cause::Redelivered,
         _ if history.event(overtaking).node != history.event(done).node => Cause::SharedPartition,
-        // Another member had the later record first, or another leader gave it out.
+        // Another member had the later record first, or another leader delivered it.
         _ if of_later.len() > 1 => Cause::Redelivered,
         _ => Cause::Unexplained,
     };

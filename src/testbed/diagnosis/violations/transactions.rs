@@ -12,7 +12,7 @@ use retrial_plan::Cause;
 use crate::case::Case;
 use crate::causes::{why_it_counts, why_it_is_aborted, why_open, why_vanished};
 
-/// Returns the beginning of a transaction, and its end as its program knows it.
+/// Returns the start of a transaction, and its outcome as its program knows it.
 fn evidence(transaction: &Transaction<'_>) -> impl Iterator<Item = Evidence> {
     let began = Evidence::new(transaction.begun, format!("{} began", transaction.name()));
     let told =

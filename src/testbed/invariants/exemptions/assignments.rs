@@ -1,4 +1,5 @@
-//! Finds the ways in which Apache Kafka and its clients leave a partition of a stable group without an owner, or with two.
+//! Detects the known ways in which Apache Kafka and its clients leave a partition of a stable group with no owner, or
+//! with two.
 
 use retrial_history::{ClientEvent, Event, EventId, FaultKind, GroupChange, MachineEvent};
 use retrial_model::{END, Model};
@@ -10,7 +11,7 @@ use crate::violation::{Evidence, Violation};
 /// The two events that show an exemption.
 type Shown = Option<[Evidence; 2]>;
 
-/// For so many nanoseconds after a link was slowed a request may still arrive that its sender has given up.
+/// How long after a link was delayed a timed-out request may still arrive, in nanoseconds.
 const STILL_LATE: u64 = 10_000_000_000;
 
 /// Returns why no member of the stable group gets the partition, if Kafka is known to do that.
@@ -58,7 +59,7 @@ fn added_unnoticed(model: &Model<'_>, group: &str, partition: &TopicPartition) -
     Some([creation(created, partition), returned?])
 }
 
-/// Returns what the group's coordinators have decided, the last first.
+/// Returns what the group's coordinators have decided, newest first.
 fn last_changes<'a>(
     model: &Model<'a>,
     group: &str,
@@ -67,8 +68,8 @@ fn last_changes<'a>(
     events.filter_map(move |event| Some((*event, model.decided(event, group)?)))
 }
 
-/// Checks whether a group went back to the classic protocol without an owner for the partition, and its coordinator moved before
-/// the rebalance was over. The log has that group as stable.
+/// Checks whether a group was downgraded to the classic protocol with no owner for the partition, and its coordinator
+/// moved before the rebalance finished. The new coordinator loads that group as stable.
 fn rebalance_forgotten(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Shown {
     let mut load = None;
     let mut rebalance = None;
@@ -90,14 +91,15 @@ fn rebalance_forgotten(model: &Model<'_>, group: &str, partition: &TopicPartitio
         Evidence::new(last.id, format!("{group} became a classic group, and began to rebalance")),
         Evidence::new(load.id, format!("{} loaded it as stable", load.node)),
     ];
-    // The stored assignment may also name a member that was never told of it.
+    // The stored assignment may also name a member that never received it.
     let held = &model.group(group).holdings;
     let is_read = held.get(partition).into_iter().flatten().any(|it| it.ended.is_none());
     (!is_read).then_some(why)
 }
 
-/// Checks whether the last generation took the partition from a static member, and another process took its place before it
-/// could join again. That one has nothing to give up, so the second half of the cooperative rebalance never comes.
+/// Checks whether the last generation took the partition from a static member, and a new process replaced that member
+/// before it could rejoin. The new process has nothing to revoke, so the second phase of the cooperative rebalance
+/// never starts.
 fn never_handed_over(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Shown {
     let statics = &model.history.setup.groups.get(group).filter(|it| !it.is_eager)?.instance_ids;
     let mut changes = last_changes(model, group);
@@ -118,7 +120,7 @@ fn never_handed_over(model: &Model<'_>, group: &str, partition: &TopicPartition)
     owners.iter().all(|(it, _)| it != partition).then_some(why)
 }
 
-/// Checks whether the members had looked for the topics of their pattern before the partition's topic was created.
+/// Checks whether the members had evaluated their subscription pattern before the partition's topic was created.
 fn never_matched(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Shown {
     model.history.setup.groups.get(group).filter(|it| it.matches_once)?;
     let created = model.history.event(model.incarnations.last(partition).created());
@@ -135,8 +137,8 @@ fn never_matched(model: &Model<'_>, group: &str, partition: &TopicPartition) -> 
     Some([Evidence::new(first.id, says), creation(created, partition)])
 }
 
-/// Checks whether a member of KIP-848 never learnt of the partition, which it was given soon after its link was slowed. A
-/// coordinator tells an assignment once, also to a heartbeat that has timed out long ago.
+/// Checks whether a KIP-848 member never learnt of a partition that it was assigned soon after its link was delayed. A
+/// coordinator sends an assignment only once, even in response to a heartbeat that timed out long ago.
 fn told_to_late_heartbeat(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Shown {
     last_changes(model, group).find(|(_, it)| matches!(it, GroupChange::Reconciling { .. }))?;
     let owners = last_changes(model, group).filter_map(|(event, change)| {
@@ -170,7 +172,7 @@ pub(crate) fn is_in_upgrade(model: &Model<'_>, group: &str, violation: &Violatio
     };
     let decisions = model.group(group).decisions.iter();
     let changes = decisions.filter_map(|event| Some((*event, model.decided(event, group)?)));
-    // The start of the rebalance that is under way, and whether the group has reconciled since it was stable.
+    // The start of the rebalance in progress, and whether the group has reconciled since it was stable.
     let mut rebalance: Option<&Event> = None;
     let mut is_reconciling = false;
     let mut upgrades: Vec<(EventId, EventId)> = Vec::new();

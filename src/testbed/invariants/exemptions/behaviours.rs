@@ -1,10 +1,10 @@
-//! Lists the protocol violations that each historical behaviour is known for. `replicas` has the list for its own invariants,
-//! and a loss that they permit exempts its consequences like any other.
+//! Lists the protocol violations that each historical bug is known to cause. `replicas` has the list for its own
+//! invariants; a loss that is exempt there exempts its consequences like any other loss.
 
 use retrial_history::Setup;
 use retrial_plan::Cause;
 
-/// True if a behaviour is switched on that leads to violations of this kind.
+/// True if a historical bug is enabled that causes violations of this kind.
 pub(crate) fn is_historical(setup: &Setup, kind: Cause) -> bool {
     setup.behaviours.iter().any(|behaviour| known_for(behaviour).contains(&kind))
 }

@@ -1,5 +1,5 @@
-//! Lists the losses of committed records that Kafka permits. Whatever was read from these records, or stored in them, may differ
-//! from the logs at the end.
+//! Lists the losses of committed records that Kafka permits. Whatever was read from these records, or stored in them,
+//! may differ from the final logs.
 
 use retrial_history::{Event, EventId, FaultKind, Loss, MachineEvent};
 use retrial_model::{Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};

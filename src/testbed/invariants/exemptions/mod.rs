@@ -1,5 +1,5 @@
-//! Decides from the model where the exemptions apply that several checks share. `retrial_plan::Exemption` lists all of them, each
-//! with its scope and its source in Kafka.
+//! Decides from the model where the exemptions apply that several checks share. `retrial_plan::Exemption` lists all
+//! exemptions, each with its scope and its source in Kafka.
 
 mod assignments;
 mod behaviours;

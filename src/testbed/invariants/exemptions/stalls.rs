@@ -1,7 +1,7 @@
-//! Finds the reasons for which a client may rightly make no progress.
+//! Finds the legitimate reasons for a client to make no progress.
 //!
-//! A reason counts if it came after the group's last progress and has not gone since. A member that crashed and started again
-//! holds nothing up.
+//! A reason must have arisen after the group's last progress and still apply. A member that crashed and restarted
+//! blocks nothing.
 
 use retrial_history::{
     ClientEvent, DecisionReason, Event, EventId, EventKind, Fate, GroupChange, LeaveReason,
@@ -16,7 +16,7 @@ use super::assignments::unassigned;
 use crate::replicas::Replicas;
 use crate::violation::{Evidence, Reason};
 
-/// More joins than the start of a group needs, with its members and its topics coming one by one.
+/// More joins than a group needs at startup, when its members and topics appear one at a time.
 const JOINS_OF_A_LOOP: usize = 10;
 
 /// Returns the exemptions for a group that has not committed this record.
@@ -140,7 +140,7 @@ fn lacks_leader(replicas: &Replicas<'_>, is_needed: impl Fn(&TopicPartition) -> 
     replicas.partitions().any(|it| it.leaderless().is_some() && is_needed(it.id))
 }
 
-/// Returns the last commit that changed the group's offset. Auto-commit repeats an offset again and again.
+/// Returns the last commit that changed the group's offset. Auto-commit keeps committing the same offset.
 fn last_progress(model: &Model<'_>, group: &str, partition: &TopicPartition) -> EventId {
     let incarnation = model.incarnations.last(partition);
     let mut last = (incarnation.created(), Offset(0));
@@ -152,20 +152,20 @@ fn last_progress(model: &Model<'_>, group: &str, partition: &TopicPartition) -> 
     last.0
 }
 
-/// True if the group's application failed after `since`, and that still holds a member up.
+/// True if the group's application failed after `since`, and that still blocks a member.
 fn has_failed(model: &Model<'_>, group: &str, since: EventId) -> bool {
     let later = &model.history.events[since.0 as usize..];
     later.iter().any(|it| keeps_out(model, group, later, it) || blocks(model, group, later, it))
 }
 
-/// True if the event is a failure because of which a member does not stay in its group.
+/// True if the event is a failure that keeps a member out of its group.
 fn keeps_out(model: &Model<'_>, group: &str, later: &[Event], event: &Event) -> bool {
     model.group_of(&event.node) == Some(group)
         && (is_poll_timeout(event) && times_out_still(later, event)
             || event.kind.is_error(PROGRAM_FAILED) && fails_still(later, &event.node))
 }
 
-/// True if the event is a failure because of which a member does not get on with its partitions.
+/// True if the event is a failure that keeps a member from making progress in its partitions.
 fn blocks(model: &Model<'_>, group: &str, later: &[Event], event: &Event) -> bool {
     if let Some((id, TransactionChange::Decided { reason, .. })) = event.kind.transaction() {
         return *reason == DecisionReason::Timeout
@@ -178,9 +178,9 @@ fn blocks(model: &Model<'_>, group: &str, later: &[Event], event: &Event) -> boo
     }
     match &event.kind {
         EventKind::Client(ClientEvent::Error { name, .. }) => match &**name {
-            // The program may restart, or go on without the response.
+            // The program may restart, or continue without the response.
             PROGRAM_FAILED | NO_ANSWER => false,
-            // The member's transactions fail from then on, although it goes on reading.
+            // The member's transactions fail from then on, although it keeps reading.
             "InvalidProducerEpochException" | "ProducerFencedException" => true,
             _ => !later.iter().any(|it| it.node == event.node && has_received(it)),
         },
@@ -207,7 +207,7 @@ fn is_poll_timeout(event: &Event) -> bool {
     withdrawal(event) == Some(&LeaveReason::PollTimeout)
 }
 
-/// False if this was the only time that `max.poll.interval.ms` passed, and the member has joined again.
+/// False if `max.poll.interval.ms` expired only this once, and the member has rejoined.
 fn times_out_still(later: &[Event], timeout: &Event) -> bool {
     let mut own = later.iter().filter(|event| event.node == timeout.node && event.id > timeout.id);
     !own.any(is_join) || later.iter().filter(|event| is_poll_timeout(event)).count() > 1
@@ -228,7 +228,8 @@ fn fails_still(events: &[Event], member: &NodeName) -> bool {
     last.is_some_and(|event| !has_received(event))
 }
 
-/// True if one process has done nothing but join since the group's last record. A share group has no rebalances that stop it.
+/// True if one process has only kept rejoining since the group's last record. The rebalances of a share group do not
+/// stop consumption.
 fn joins_in_a_loop(model: &Model<'_>, group: &str) -> bool {
     let of_group = model.history.events.iter().filter(|it| model.group_of(&it.node) == Some(group));
     let idle = of_group.rev().take_while(|it| !has_received(it) && it.kind.machine().is_none());
@@ -240,7 +241,8 @@ fn joins_in_a_loop(model: &Model<'_>, group: &str) -> bool {
         && model.history.setup.groups.get(group).is_some_and(|it| it.delivery_limit.is_none())
 }
 
-/// True if a member has stopped, and its session may not be over at the end. A new coordinator begins it again.
+/// True if a member has stopped and its session may not have expired by the end. A new coordinator restarts the session
+/// timer.
 fn may_keep_member(model: &Model<'_>, group: &str) -> bool {
     let history = model.history;
     let end = model.stood_still.or_else(|| model.logs.values().map(|log| log.event).min());
@@ -253,7 +255,8 @@ fn may_keep_member(model: &Model<'_>, group: &str) -> bool {
     last.is_some_and(|last| u128::from(end.at - last.at) < history.setup.longest_session.as_nanos())
 }
 
-/// True if the group began a recreated topic at a commit for the old one, and got no record since.
+/// True if the group started a recreated topic at an offset committed for the old one, and has received no record
+/// since.
 fn is_at_deleted_topic(model: &Model<'_>, group: &str, partition: &TopicPartition) -> bool {
     let incarnation = model.incarnations.last(partition);
     let position = model.positions_in(group, partition, incarnation).last();
@@ -264,8 +267,8 @@ fn is_at_deleted_topic(model: &Model<'_>, group: &str, partition: &TopicPartitio
         && !polls.any(|(poll, ..)| incarnation.has(poll.id))
 }
 
-/// Checks whether the last commit undid a later one, although its sender had not read the partition since. If both are of one
-/// member, a request was late.
+/// Checks whether the last commit undid a higher one, although its sender had not read the partition since. If both are
+/// from the same member, a request was delayed.
 pub fn stale_commit(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Option<Reason> {
     let commits: Vec<_> =
         model.commits_in(group, partition, model.incarnations.last(partition)).collect();
@@ -280,7 +283,7 @@ pub fn stale_commit(model: &Model<'_>, group: &str, partition: &TopicPartition) 
         (_, Some(ClientEvent::PositionSet { partition: of, offset, .. })) => {
             of == partition && *offset == last.upto
         }
-        // A member that undoes its own commit by a later call means to.
+        // A member that undoes its own commit with a later call does so on purpose.
         (_, Some(ClientEvent::CommitInvoked { offsets, .. })) if undone.member == last.member => {
             offsets.iter().any(|it| it.partition == *partition && it.offset == last.upto)
         }

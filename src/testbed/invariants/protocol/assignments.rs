@@ -1,5 +1,5 @@
-//! Checks what coordinators and leaders decide for groups: a generation assigns all partitions, and a share group gives a
-//! record up only at its limit, and ends a delivery as its member said.
+//! Checks what coordinators and leaders decide for groups: a generation assigns all partitions, and a share group
+//! archives a record only at the delivery limit and settles each delivery as its member requested.
 
 use retrial_history::{ClientEvent, Event, EventId, GroupChange, GroupSetup, Settlement};
 use retrial_model::Model;
@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap as HashMap;
 use super::finding::Findings;
 use crate::violation::{Violation, at};
 
-/// The records that count as accepted by a member that has no answer yet, each with the leader's event.
+/// The records that a leader has marked as accepted and whose member has no response yet, each with the leader's event.
 type Accepted<'a> = HashMap<(&'a str, &'a TopicPartition, i64), EventId>;
 
 pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
@@ -44,8 +44,8 @@ pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
     }
 }
 
-/// Checks that a generation has all partitions with which a topic was made, if it has one of them. The group's leader may
-/// not know of a topic yet, or of added partitions.
+/// Checks that a generation that assigns one partition of a topic assigns all of the topic's initial partitions. The
+/// group's leader may not yet know of a topic, or of added partitions.
 fn left_out(
     model: &Model<'_>,
     group: &GroupSetup,
@@ -81,8 +81,8 @@ fn given_up_early(group: &GroupSetup, event: &Event, change: &GroupChange) -> Op
     Some(violation.because(event.id, what).of([at(&records.partition, records.first)]))
 }
 
-/// Checks that no leader has taken a record for accepted that its member has only released. A leader also confirms
-/// acknowledgements that it ignores, so the absence of a release says nothing.
+/// Checks that no leader marked a record as accepted that its member only released. A leader also confirms
+/// acknowledgements that it ignores, so a missing release proves nothing.
 fn ended_otherwise<'a>(accepted: &mut Accepted<'a>, event: &'a Event) -> Option<Violation> {
     let ClientEvent::Acknowledged { partition, offsets, how, .. } = event.kind.client()? else {
         return None;

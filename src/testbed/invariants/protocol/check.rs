@@ -13,7 +13,8 @@ use crate::replicas::Replicas;
 
 type Check = fn(&Model<'_>, &mut Findings);
 
-/// The checks of what a broker does at one moment, which no loss of records exempts. They need the state of our own brokers.
+/// The checks of a broker's individual actions, which no loss of records exempts. They need the internal state of our
+/// own brokers.
 const OF_MOMENTS: [Check; 3] = [responses::check, assignments::check, reads::committed_only];
 
 /// The other checks that need this state: every high watermark, and all that coordinators load and decide.
@@ -31,12 +32,12 @@ const OF_BROKER_STATE: [Check; 8] = [
 /// The checks that need only the logs, and so also apply to Apache Kafka.
 const OF_LOGS: [Check; 2] = [markers::check, writes::check];
 
-/// The violations of the protocol, with those that are exempted.
+/// The protocol violations, including exempted ones.
 pub(crate) struct Protocol {
     pub examined: u64,
-    /// Those that single events show.
+    /// Violations that individual events show.
     pub in_events: Vec<Finding>,
-    /// Those that the end of the trial shows.
+    /// Violations that the final state shows.
     pub at_end: Vec<Finding>,
     pub hangs: Vec<Finding>,
     /// One exemption for each check that did not run.

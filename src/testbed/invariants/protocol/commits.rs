@@ -1,6 +1,7 @@
 //! Checks that a group's committed offset is the last one that a coordinator accepted, and that only members commit.
 //!
-//! The offset is checked whenever it shows: when a coordinator loads it, when a member starts from it, and at the end.
+//! The offset is checked whenever it is observable: when a coordinator loads it, when a member starts from it, and at
+//! the end.
 
 use retrial_history::{
     ClientEvent, Event, EventId, EventKind, GroupChange, MachineEvent, OUT_OF_RANGE,
@@ -48,7 +49,7 @@ pub(super) fn of_loads(model: &Model<'_>, findings: &mut Findings) {
     }
 }
 
-/// Checks who commits, where members start, and what is left at the end.
+/// Checks which clients commit, where members start, and the final committed offsets.
 pub(super) fn at_end(model: &Model<'_>, findings: &mut Findings) {
     for group in model.history.setup.groups.keys() {
         for write in &model.group(group).offset_writes {
@@ -80,7 +81,7 @@ fn of_committer(model: &Model<'_>, group: &str, write: &OffsetWrite<'_>, finding
     if members.is_empty() || members.iter().any(|member| **member == *client) {
         return;
     }
-    // The offsets of a transaction publish all that the zombie wrote after its removal.
+    // Committing these offsets in a transaction also publishes everything that the zombie wrote after its removal.
     let is_pending = matches!(event.kind.group(), Some((_, GroupChange::OffsetsPending { .. })));
     let removal = model.group(group).decisions.iter().rfind(|it| {
         matches!(it.kind.group(), Some((_, GroupChange::MemberLeft { client: left, .. }))
@@ -138,7 +139,7 @@ fn shown(offset: Option<Offset>) -> String {
     offset.map_or_else(|| "none".into(), |offset| offset.to_string())
 }
 
-/// Adds a commit that was no longer in force `then`.
+/// Reports a commit that was no longer in effect at `then`.
 fn lost<'f>(
     model: &Model<'_>,
     (group, partition): Key<'_>,
@@ -150,7 +151,7 @@ fn lost<'f>(
         matches!(event.kind.group(), Some((_, GroupChange::OffsetsRemoved { partitions }))
             if (since..then).contains(&event.id) && partitions.contains(partition))
     });
-    // A coordinator may carry an operator's request out, and die before it reports that.
+    // A coordinator may execute an operator's request and die before reporting it.
     let deletions = model.history.setup.groups.get(group).map_or(&[][..], |it| &it.deleted_by);
     let is_asked = model.steps.iter().any(|event| {
         matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if event.id < then && deletions.contains(step))

@@ -1,8 +1,8 @@
-//! Checks that each replica of a compacted log has the last record of each key and each young marker, whenever its disk
-//! is read.
+//! Checks that each replica of a compacted log has the last record of each key and every recent marker, whenever its
+//! disk is read.
 //!
-//! Each replica compacts by itself, so their batches cannot be compared. The log at the end shows only the last leader's copy,
-//! and only after later records have replaced most of the earlier ones.
+//! Replicas compact independently, so their batches cannot be compared. The final log shows only the last leader's
+//! copy, and only after later records have superseded most of the earlier ones.
 
 use retrial_history::{BatchAt, Event, EventId, LogChange, ProgramEvent, RecordId};
 use retrial_model::{Acked, Model, tombstone_removal};
@@ -40,7 +40,7 @@ pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
     }
 }
 
-/// Returns the records of compacted topics, each with the event from which on compaction may remove it.
+/// Returns the records of compacted topics, each with the event after which compaction may remove it.
 fn needed_until<'i, 'a>(model: &'i Model<'a>) -> Vec<(&'i Acked<'a>, EventId)> {
     let mut sends: HashMap<(&str, &str), Vec<(EventId, &RecordId)>> = HashMap::default();
     for event in &model.history.events {
@@ -59,7 +59,7 @@ fn needed_until<'i, 'a>(model: &'i Model<'a>) -> Vec<(&'i Acked<'a>, EventId)> {
     needed
 }
 
-/// True for a committed record of a compacted topic that was made only once.
+/// True for a committed record of a compacted topic that was never recreated.
 fn is_judged(model: &Model<'_>, acked: &Acked<'_>) -> bool {
     let producer = model.history.setup.producers.get(&acked.record.producer);
     model.is_compacted(acked.partition)
@@ -68,14 +68,14 @@ fn is_judged(model: &Model<'_>, acked: &Acked<'_>) -> bool {
         && model.transactions.abort_of(acked).is_none()
 }
 
-/// True if the log may have the other record behind the acknowledged one. A record that was sent again may be anywhere.
+/// True if the other record may follow the acknowledged one in the log. A retried record may be anywhere.
 fn may_be_behind(model: &Model<'_>, other: &RecordId, acked: &Acked<'_>) -> bool {
     model.retry_of(other, acked.partition).is_some()
         || model.ack_of(other).is_none_or(|it| it.offset > acked.offset || it.offset.0 < 0)
 }
 
-/// True if a replica was found without the offset that had been compacted beyond it before the poll. The consumer may have read
-/// from that one.
+/// True if a replica that was compacted past the offset before the poll was found to lack it. The consumer may have
+/// fetched from that replica.
 pub(super) fn is_on_some_disk_gone(
     model: &Model<'_>,
     partition: &TopicPartition,
@@ -93,7 +93,7 @@ pub(super) fn is_on_some_disk_gone(
     })
 }
 
-/// True if the log goes on behind the offset, and has no batch there.
+/// True if the log continues past the offset, but has no batch at it.
 fn is_in_gap(batches: &[BatchAt], offset: Offset) -> bool {
     let next = batches.get(batches.partition_point(|batch| batch.last < offset));
     next.is_some_and(|batch| batch.base > offset)

@@ -1,5 +1,5 @@
-//! Checks that a transaction takes no records after its end, and a partition nothing from a producer or a coordinator
-//! that was replaced.
+//! Checks that no records are appended to a transaction after its end, and that a partition accepts nothing from a
+//! replaced producer or coordinator.
 
 use std::ops::Range;
 
@@ -63,7 +63,7 @@ pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
     }
 }
 
-/// Checks that the epochs of a producer and of its coordinator do not fall from one batch to a later one.
+/// Checks that the epochs of a producer and of its coordinator do not decrease from one batch to a later one.
 fn of_older_epoch(
     model: &Model<'_>,
     partition: &TopicPartition,
@@ -85,8 +85,9 @@ fn of_older_epoch(
     Some(violation.because(taken.id, what).of([place]))
 }
 
-/// Returns the event by which a process got the transactional id that had started after the transaction's own had got it.
-/// Of two processes that start together, the one that hears first may still be the later one.
+/// Returns the event at which a successor acquired the transactional id. Only a process counts that started after the
+/// transaction's own had acquired the id: of two that start together, the one whose response arrives first may still
+/// have the higher epoch.
 fn successor(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<EventId> {
     let own = transaction.initialised;
     model.transactions.initialised.iter().find_map(|(event, node, id)| {
@@ -126,8 +127,8 @@ fn not_fenced(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<Violat
     Some(violation.of([at(acked.partition, acked.offset)]))
 }
 
-/// Checks that a coordinator that aborts a transaction by itself also raises its producer's epoch. The producer would otherwise go
-/// on, and commit the rest of its records.
+/// Checks that a coordinator that aborts a transaction on its own also bumps the producer epoch. Otherwise the producer
+/// would continue, and commit the rest of its records.
 fn aborted_in_same_epoch(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<Violation> {
     let acked = transaction.sent.iter().find_map(|record| model.ack_of(record))?;
     let log = model.transactions.uncompacted(acked.partition);
@@ -145,12 +146,12 @@ fn aborted_in_same_epoch(model: &Model<'_>, transaction: &Transaction<'_>) -> Op
     })
 }
 
-/// Checks that no commit is confirmed after the coordinator has aborted the transaction by itself.
+/// Checks that no commit is confirmed after the coordinator has aborted the transaction on its own.
 fn committed_after_abort(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<Violation> {
     let (told, _) = transaction.told.filter(|(_, result)| *result == TransactionResult::Commit)?;
     let acked = transaction.sent.iter().find_map(|record| model.ack_of(record))?;
     let (aborted, result, reason) = decisions(model, transaction, acked.event..told).last()?;
-    // A commit whose answer is slow may be followed by the transaction of a successor.
+    // A commit whose response is slow may be followed by the transaction of a successor.
     let mut processes = model.transactions.initialised.iter();
     let has_successor = processes.any(|(event, _, id)| {
         *event > transaction.initialised && *id == transaction.transactional_id
@@ -158,7 +159,7 @@ fn committed_after_abort(model: &Model<'_>, transaction: &Transaction<'_>) -> Op
     let is_aborted = result == TransactionResult::Abort
         && reason != DecisionReason::Asked
         && (transaction.commit_asked > Some(aborted.id) || !has_successor);
-    // Records that were taken after the abort have begun another transaction, which the commit ends.
+    // Records that were accepted after the abort started a new transaction, which the commit ends.
     let mut later = transaction.sent.iter().filter(|record| model.sent(record) > Some(aborted.id));
     let is_begun_again = later.any(|record| model.ack_of(record).is_some());
     (is_aborted && !is_begun_again).then(|| {
@@ -188,8 +189,8 @@ pub(super) fn decisions<'a>(
     })
 }
 
-/// Checks that the marker before a batch is not that of the batch's own transaction. With transaction version 1 a batch may
-/// rightly slip into the producer's next one.
+/// Checks that the marker before a batch is not that of the batch's own transaction. With transaction version 1 a batch
+/// may legitimately slip into the producer's next one.
 fn after_its_marker(
     model: &Model<'_>,
     transaction: &Transaction<'_>,
@@ -220,7 +221,7 @@ fn after_its_marker(
     Some(violation.of([place]))
 }
 
-/// Returns the beginning of a transaction, and its end as its program knows it.
+/// Returns the start of a transaction, and its outcome as its program knows it.
 pub(super) fn lifetime(transaction: &Transaction<'_>) -> impl Iterator<Item = Evidence> + use<> {
     let began = Evidence::new(transaction.begun, format!("{} began", transaction.name()));
     let told = transaction.told;

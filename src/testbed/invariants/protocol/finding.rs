@@ -1,4 +1,4 @@
-//! Defines a violation of the protocol, and what it may lead to.
+//! Defines a protocol violation, and which later violations it may explain.
 
 use retrial_history::EventId;
 use retrial_model::Model;
@@ -7,18 +7,18 @@ use retrial_types::TopicPartition;
 
 use crate::violation::Violation;
 
-/// A violation of the protocol. Its cause names the kind of bug.
+/// A protocol violation. Its cause names the kind of bug.
 #[derive(Clone, Debug)]
 pub(crate) struct Finding {
-    /// The event from which on it had consequences.
+    /// The earliest event at which it may have had consequences.
     pub at: EventId,
-    /// The group that it concerns. Without one it concerns all that use the partition of its records.
+    /// The affected group. If `None`, it affects every client of the partition of its records.
     pub group: Option<String>,
     pub violation: Violation,
     pub exemption: Option<Exemption>,
 }
 
-/// Findings, and the number of checks.
+/// The protocol violations found so far, and the number of checks.
 #[derive(Default)]
 pub(super) struct Findings {
     pub examined: u64,
@@ -40,7 +40,7 @@ impl Findings {
 }
 
 impl Finding {
-    /// Sets the event from which on it had consequences.
+    /// Sets the earliest event at which it may have had consequences.
     pub(super) fn since(&mut self, at: EventId) -> &mut Self {
         self.at = at;
         self
@@ -51,13 +51,13 @@ impl Finding {
         self.except(applies.then_some(exemption))
     }
 
-    /// Exempts it by the first of these, if there is one.
+    /// Exempts it with the first of these exemptions, if there is one.
     pub(super) fn except(&mut self, exemptions: impl IntoIterator<Item = Exemption>) -> &mut Self {
         self.exemption = self.exemption.or(exemptions.into_iter().next());
         self
     }
 
-    /// Exempts it if this producer, member or group is a real program: the check relies on its inner state.
+    /// Exempts it if this producer, member or group is a real program: the check relies on its internal state.
     pub(super) fn if_simulated(&mut self, model: &Model<'_>, client: &str) -> &mut Self {
         self.unless(is_real(model, client), Exemption::RealClient)
     }

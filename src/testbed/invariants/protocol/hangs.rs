@@ -67,8 +67,8 @@ pub(super) fn of_markers(model: &Model<'_>, stalls: &Findings, findings: &mut Fi
     }
 }
 
-/// Returns the error because of which the producer's transaction before this moment still lacks a marker. The records of
-/// its next transaction have to wait for that.
+/// Returns the error that has kept the producer's previous transaction without a marker until `then`. The records of
+/// its next transaction have to wait for that marker.
 pub fn refused_marker<'a>(
     model: &Model<'a>,
     node: &str,

@@ -1,7 +1,7 @@
-//! Checks that a new coordinator knows what the earlier ones have stored: the group's generation, and the ends of its
-//! transactions. `commits` checks its offsets.
+//! Checks that a new coordinator loads what its predecessors stored: the group's generation, and the ends of its
+//! transactions. `commits` checks the offsets.
 //!
-//! The next rebalance or commit mostly hides such a bug. If it shows, it looks like one of a member.
+//! The next rebalance or commit usually hides such a bug. When it does show, it looks like a bug in a member.
 
 use std::sync::Arc;
 
@@ -35,7 +35,7 @@ fn first_wrong_load(model: &Model<'_>, group: &str) -> Option<Violation> {
         match model.decided(event, group)? {
             GroupChange::Generation { generation, members, .. }
             | GroupChange::Reconciling { epoch: generation, members, .. } => {
-                // An empty group may be deleted, or count from the start with another protocol.
+                // An empty group may be deleted, or restart its generations with another protocol.
                 last = (!members.is_empty()).then_some(Stored {
                     event,
                     generation: *generation,

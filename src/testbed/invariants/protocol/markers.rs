@@ -1,7 +1,8 @@
-//! Finds records whose marker is gone from a compacted log. The producer's next marker then decides on them, or none.
+//! Finds records whose marker is missing from a compacted log. The producer's next marker, if there is one, then
+//! determines their outcome.
 //!
-//! A cleaner removes a marker `delete.retention.ms` after the last record of its transaction. To remove it earlier is a
-//! bug. A replica that is away for that long never gets the marker, and keeps the records. Kafka permits that.
+//! The cleaner removes a marker `delete.retention.ms` after the last record of its transaction. Removing it earlier is
+//! a bug. A replica that is down for that long never gets the marker but keeps the records, which Kafka permits.
 
 use std::time::Duration;
 
@@ -14,7 +15,8 @@ use rustc_hash::FxHashMap as HashMap;
 use super::finding::Findings;
 use crate::violation::{Violation, at};
 
-/// The events by which replicas got a batch at each offset, each with that batch. Compaction changes its checksum.
+/// For each offset, the events at which replicas appended a batch there, each with that batch. Compaction changes a
+/// batch's checksum.
 type Copies<'a> = HashMap<Offset, Vec<(&'a Event, BatchAt)>>;
 
 pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
@@ -86,7 +88,7 @@ fn why_gone(
         model.history.setup.topics.get(&partition.topic.0).and_then(|it| it.tombstones_stay);
     let replicas = model.incarnations.last(partition).replicas().iter();
     let away = replicas.filter(|replica| has(replica, first.batch).is_some()).find(|replica| {
-        // A marker that compaction has rewritten may be an empty batch, once its time is over.
+        // A marker that compaction has rewritten may be an empty batch, once `delete.retention.ms` has elapsed.
         has(replica, marker.batch).is_none_or(|(copy, got)| {
             let age = Duration::from_nanos(copy.at - model.history.event(marker.event).at);
             *got != marker.batch && stays.is_some_and(|stays| age >= stays)

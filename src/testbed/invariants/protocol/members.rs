@@ -1,7 +1,7 @@
-//! Checks that nothing in a group outlives its reason: a member's partitions end with its membership, a commit with its
-//! generation, and an offset with its topic.
+//! Checks that group state does not outlive what it belongs to: a member's partitions end with its membership, a commit
+//! with its generation, and an offset with its topic.
 //!
-//! Mostly these bugs only delay records or repeat them, which most groups allow.
+//! These bugs usually only delay or repeat records, which most groups tolerate.
 
 use retrial_history::{
     BrokerEvent, ClientEvent, ClusterEvent, CommitKind, Event, EventId, EventKind, GroupChange,
@@ -37,7 +37,7 @@ pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
     }
 }
 
-/// Checks that a member that knows of its removal gives up its partitions before it is a member again.
+/// Checks that a member that knows of its removal revokes its partitions before it rejoins.
 fn kept_partition(model: &Model<'_>, group: &str) -> Option<Violation> {
     let events = &model.history.events;
     for (partition, holdings) in model.group(group).holdings.iter() {
@@ -51,7 +51,7 @@ fn kept_partition(model: &Model<'_>, group: &str) -> Option<Violation> {
             }) else {
                 continue;
             };
-            // An answer to an earlier request may still make it a member of its old generation.
+            // A response to an earlier request may still make it a member of its old generation.
             during.find(|event| {
                 matches!(event.kind.group(), Some((_, GroupChange::MemberJoined { client, .. })) if client == member)
             });
@@ -71,11 +71,11 @@ fn kept_partition(model: &Model<'_>, group: &str) -> Option<Violation> {
     None
 }
 
-/// Checks that a group of KIP-848 gives a partition to a member only when no other member still reads it.
+/// Checks that a KIP-848 group assigns a partition to a member only when no other member still reads it.
 fn taken_from_its_owner(model: &Model<'_>, group: &str) -> Option<Violation> {
     // Two machines may take turns as one static member.
     model.history.setup.groups.get(group).filter(|it| it.instance_ids.is_empty())?;
-    // The event by which each member got its partitions, since it was last let in.
+    // The event at which each member got each partition, since the coordinator last admitted it.
     let mut reading: SortedMap<(&str, &TopicPartition), EventId> = SortedMap::new();
     for event in &model.history.events {
         let node = &*event.node;
@@ -144,7 +144,8 @@ fn removal_without_rebalance(model: &Model<'_>, group: &str) -> Option<Violation
     None
 }
 
-/// Checks that a classic group accepts no commit whose call had ended before the rebalance of the present generation.
+/// Checks that a classic group accepts no commit whose call had returned before the rebalance that led to the current
+/// generation.
 fn commit_of_earlier_generation(model: &Model<'_>, group: &str) -> Option<Violation> {
     // A coordinator keeps the name of a static member's first machine.
     let ids = &model.history.setup.groups.get(group)?.instance_ids;
@@ -153,7 +154,7 @@ fn commit_of_earlier_generation(model: &Model<'_>, group: &str) -> Option<Violat
     }
     // The number of open calls of each member with these offsets, and the end of the last one.
     let mut calls: HashMap<(&str, &[OffsetReach]), (u32, EventId)> = HashMap::default();
-    // For each coordinator: the start of the rebalance that is under way, and of the one that made its generation.
+    // For each coordinator: the start of the rebalance in progress, and of the one that led to its current generation.
     let mut rebalancing: SortedMap<&str, EventId> = SortedMap::new();
     let mut rebalanced: SortedMap<&str, EventId> = SortedMap::new();
     for event in &model.history.events {
@@ -173,7 +174,7 @@ fn commit_of_earlier_generation(model: &Model<'_>, group: &str) -> Option<Violat
             Some(GroupChange::RebalanceStarted { .. }) => {
                 rebalancing.entry(node).or_insert(event.id);
             }
-            // A generation without members counts at once, so the writes before it may end later.
+            // A generation without members takes effect immediately, so earlier writes may complete after it.
             Some(GroupChange::Generation { members, .. }) if !members.is_empty() => {
                 rebalanced.extend(rebalancing.remove(node).map(|started| (node, started)));
             }
@@ -260,8 +261,9 @@ fn offset_of_deleted_topic(model: &Model<'_>, group: &str) -> Option<Violation> 
     None
 }
 
-/// Returns the end of a commit that began when the coordinator of `commit` knew of the deletion. Its writes are in order, so
-/// it has removed the offsets by then. `None` if it has, or if its partition has changed: as in Kafka, it tries only once.
+/// Returns the end of a commit that started after the coordinator of `commit` had learnt of the deletion. The
+/// coordinator writes in order, so it must have removed the offsets by then. Returns `None` if it did, or if the state
+/// of its partition changed: as in Kafka, it tries only once.
 fn commit_without_removal(
     model: &Model<'_>,
     group: &str,

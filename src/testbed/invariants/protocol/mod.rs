@@ -1,21 +1,23 @@
-//! Finds what a broker, a coordinator or a simulated client did wrong by itself.
+//! Finds protocol violations by a broker, a coordinator or a simulated client.
 //!
-//! | file | finds |
+//! | module | finds |
 //! |---|---|
-//! | `assignments` | generations that leave a partition out, and records that a share group archives too early |
-//! | `commits` | committed offsets that change without a commit, and commits of clients that are no members |
-//! | `copies` | records that one replica of a compacted log lacks, although nothing has replaced them |
-//! | `fencing` | records after the end of their transaction, and those of a producer that was replaced |
+//! | `assignments` | generations that omit a partition, and records that a share group archives too early |
+//! | `commits` | committed offsets that change without a commit, and commits by clients that are not members |
+//! | `copies` | records missing from one replica of a compacted log, although nothing has superseded them |
+//! | `fencing` | records after the end of their transaction, and records of a replaced producer |
 //! | `hangs` | clients that have work left when the trial stalls |
-//! | `loading` | generations and ends of transactions that a new coordinator does not know |
-//! | `markers` | records whose marker is gone from a compacted log |
+//! | `loading` | generations and transaction ends that a new coordinator fails to load |
+//! | `markers` | records whose marker is missing from a compacted log |
 //! | `members` | partitions, commits and offsets that outlive their membership, their generation or their topic |
-//! | `outcomes` | transactions that never end, or end otherwise than their application was told |
-//! | `reads` | polls that return what a consumer must not see, or leave out what it must |
+//! | `outcomes` | transactions that never end, or whose outcome differs from the one reported to the application |
+//! | `reads` | polls that return records that a consumer must not see, or omit records that it must |
 //! | `responses` | writes that are acknowledged too early, or whose outcome is reported wrongly |
-//! | `shares` | records that a share group locks twice, delivers after their acknowledgement, or never |
+//! | `shares` | records that a share group locks twice, delivers after their acknowledgement, or never delivers |
 //! | `stuck` | partitions without an owner, owners that never get the next record, and producers that never send again |
 //! | `writes` | acknowledged records that are gone, although no replica has lost them |
+//!
+//! `check` runs them all, `finding` defines their result, and `watermarks` tracks high watermarks for them.
 
 mod assignments;
 mod check;

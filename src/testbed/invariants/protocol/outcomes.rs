@@ -1,4 +1,4 @@
-//! Checks that each transaction ends, and that it ends as its application was told.
+//! Checks that each transaction ends, with the outcome that was reported to the application.
 
 use retrial_history::{DecisionReason, EventId, Fate, TransactionResult};
 use retrial_model::{Model, Promise, Transaction};
@@ -91,7 +91,8 @@ fn late_append(
     })
 }
 
-/// Returns the end of the transaction, or the event by which another process got its transactional id before that.
+/// Returns the transaction's last event, or the event at which another process took over its transactional id if that
+/// is earlier.
 fn last_moment(model: &Model<'_>, transaction: &Transaction<'_>) -> EventId {
     replacement(model, transaction).map_or(transaction.over, |event| transaction.over.min(event))
 }
@@ -102,7 +103,7 @@ fn replacement(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<Event
     later.find(|(.., id)| *id == transaction.transactional_id).map(|(event, ..)| *event)
 }
 
-/// Checks that the records that the logs have of a transaction are all committed, or all aborted, as its application was told.
+/// Checks that a transaction's records in the logs are all committed or all aborted, as reported to the application.
 fn ended_otherwise(model: &Model<'_>, transaction: &Transaction<'_>, findings: &mut Findings) {
     let counts = |(partition, offset): &Place<'_>| model.fates.counts(partition, *offset);
     let places = transaction.sent.iter().map(|record| model.transactions.places(record));

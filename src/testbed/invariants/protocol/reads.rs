@@ -1,4 +1,4 @@
-//! Checks each poll: it has the records at the consumer's position, and only those that the consumer may see.
+//! Checks that each poll returns the records at the consumer's position, and only those that the consumer may see.
 
 use retrial_history::{
     ClientEvent, Delivery, Event, EventId, Fate, LoggedRecord, NodeName, OUT_OF_RANGE,
@@ -16,13 +16,13 @@ use crate::violation::{Violation, at};
 struct Reads<'i, 'a> {
     model: &'i Model<'a>,
     marks: Watermarks<'a>,
-    /// The last time that each consumer was told that a position is out of range.
+    /// The last offset-out-of-range error of each consumer.
     out_of_range: SortedMap<&'a NodeName, EventId>,
-    /// The events by which a consumer took up a position behind the high watermark.
+    /// The events at which a consumer set a position above the high watermark.
     too_far: SortedSet<EventId>,
-    /// The brokers that take themselves for leaders.
+    /// The brokers that believe they are leaders.
     leaders: SortedSet<(&'a TopicPartition, &'a NodeName)>,
-    /// The first offset of each transaction in the logs at the end, and that of its marker. Ascending.
+    /// The first offset of each transaction in the final logs, and that of its marker. Ascending.
     transactions: SortedMap<&'a TopicPartition, Vec<(Offset, Offset)>>,
 }
 
@@ -58,7 +58,7 @@ fn transactions(model: &Model<'_>, partition: &TopicPartition) -> Vec<(Offset, O
     all
 }
 
-/// Checks that no fetch returns a record before some broker has shown it as committed.
+/// Checks that no fetch returns a record before some broker has exposed it as committed.
 pub(super) fn committed_only(model: &Model<'_>, findings: &mut Findings) {
     for group in model.history.setup.groups.keys() {
         let polls = model.group(group).polls.iter();
@@ -69,8 +69,8 @@ pub(super) fn committed_only(model: &Model<'_>, findings: &mut Findings) {
     }
 }
 
-/// Returns the first record that the group got before any broker had shown it as committed. Such a record is seldom lost
-/// afterwards, so the logs at the end hardly ever show this.
+/// Returns the first record that the group received before any broker had exposed it as committed. Such a record is
+/// rarely lost afterwards, so the final logs hardly ever show this.
 pub fn above_high_watermark(model: &Model<'_>, group: &str) -> Option<Violation> {
     // The high watermarks of Apache Kafka show only in some of its responses.
     if model.history.setup.apache_kafka {
@@ -119,7 +119,8 @@ impl<'a> Reads<'_, 'a> {
             self.out_of_range.insert(&event.node, event.id);
         }
         if let Some(violation) = self.false_reset(event) {
-            // A deposed leader lacks the last records, and a position from `seek()` has no epoch that would tell it so.
+            // A deposed leader lacks the latest records, and a position from `seek()` has no leader epoch that would
+            // reveal this.
             let leaders = self
                 .leaders
                 .iter()
@@ -158,7 +159,7 @@ impl<'a> Reads<'_, 'a> {
         }
     }
 
-    /// True if what was committed in the partition at this event is what its log has at the end, apart from deletions.
+    /// True if the partition's committed records at this event are those of its final log, apart from deletions.
     fn is_as_at_the_end(&self, partition: &TopicPartition, event: EventId) -> bool {
         let incarnations = &self.model.incarnations;
         let incarnation = incarnations.at(partition, event);
@@ -190,7 +191,7 @@ impl<'a> Reads<'_, 'a> {
         Some(violation.because(poll.id, what).of([place]))
     }
 
-    /// Checks that the record is the next one from the consumer's position on.
+    /// Checks that the record is the first one at or after the consumer's position.
     fn misplaced(
         &self,
         poll: &Event,
@@ -219,14 +220,14 @@ impl<'a> Reads<'_, 'a> {
         Some(violation.of([at(partition, wrong)]))
     }
 
-    /// True if no replica may leave the record out. Each compacts its log by itself.
+    /// True if the record must be on every replica. Replicas compact independently.
     fn is_owed(&self, group: &str, partition: &TopicPartition, record: &LoggedRecord) -> bool {
         let acked = record.id.as_ref().and_then(|id| self.model.ack_of(id));
         self.model.may_read(group, partition, record.offset)
             && acked.is_some_and(|acked| !may_remove(self.model, &acked))
     }
 
-    /// Checks that a consumer gives up its position only if the log does not have it.
+    /// Checks that a consumer resets its position only if that is out of range.
     fn false_reset(&self, event: &'a Event) -> Option<Violation> {
         let ClientEvent::PositionSet { partition, offset, why } = event.kind.client()? else {
             return None;
@@ -236,7 +237,7 @@ impl<'a> Reads<'_, 'a> {
         let is_out_of_range = why.is_reset() && self.out_of_range.get(node) > Some(&since);
         let start = self.model.incarnations.at(partition, event.id).start_at(event.id);
         let (shown, _) = self.marks.of(partition)?;
-        // A consumer asks for the committed offset only if it has no position.
+        // A consumer fetches the committed offset only if it has no position.
         let is_asked = matches!(why, PositionReason::LogTruncated | PositionReason::Committed);
         let is_false = (is_out_of_range || is_asked)
             && (start..=shown).contains(&cursor)

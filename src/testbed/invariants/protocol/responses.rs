@@ -1,4 +1,4 @@
-//! Checks that a write is confirmed only when the followers have it, and that a failed one is in no log.
+//! Checks that a write is acknowledged only when the followers have it, and that a failed one is in no log.
 
 use std::collections::VecDeque;
 
@@ -16,7 +16,7 @@ use super::watermarks::Watermarks;
 use crate::replicas::METADATA;
 use crate::violation::{Violation, at};
 
-/// The appends to the topic of one kind of coordinators.
+/// The appends to a coordinator's internal topic.
 #[derive(Default)]
 struct Appends<'a> {
     /// Those that no high watermark has passed yet, by partition.
@@ -70,7 +70,7 @@ struct Responses<'a> {
     acked: HashMap<&'a NodeName, EventId>,
     /// The sends that failed for certain.
     failed: HashMap<&'a RecordId, EventId>,
-    /// The first request of each leader for another ISR that has no response yet.
+    /// Each leader's first AlterPartition request that has no response yet.
     asking: HashMap<(&'a NodeName, &'a TopicPartition), EventId>,
     /// The last request of each leader, with the partition epoch that it names.
     asked_last: HashMap<(&'a NodeName, &'a TopicPartition), (EventId, i32)>,
@@ -138,7 +138,7 @@ impl<'a> Responses<'a> {
                     let place = at(partition, *offset);
                     let mut logged =
                         model.logs.get(partition).into_iter().flat_map(|log| log.records);
-                    // Another offset is no early response if the record was committed there.
+                    // If the record was committed at another offset, the response was wrong rather than early.
                     let other = logged.find(|it| it.id.as_ref() == Some(record));
                     let other = other.filter(|it| self.marks.lacks(partition, it.offset).is_none());
                     let (cause, but) = match other {
@@ -249,7 +249,8 @@ impl<'a> Responses<'a> {
             }
             ClientEvent::CommitEnded { offsets, outcome, .. } => {
                 let Some(open) = self.committing.get_mut(node) else { return };
-                // Of equal commits the last one counts as ended, so that each is judged by the earliest call.
+                // Among identical commits the last one counts as ended, so that each is checked against the earliest
+                // call.
                 let Some(first) = open.iter().position(|(its, _)| its == offsets) else { return };
                 let asked = open[first].1;
                 let last = open.iter().rposition(|(its, _)| its == offsets).unwrap_or(first);
@@ -276,7 +277,7 @@ impl<'a> Responses<'a> {
                 else {
                     continue;
                 };
-                // The records of an aborted transaction fail, wherever they are.
+                // The sends of an aborted transaction fail even if their records are in the log.
                 if model.fates.counts(partition, record.offset) {
                     let place = at(partition, record.offset);
                     let what = format!("{id} has failed for certain, and is at {place}");
@@ -293,7 +294,8 @@ impl<'a> Responses<'a> {
     }
 }
 
-/// Returns the violation of a controller that confirmed an ISR although the partition had changed since its leader asked.
+/// Returns the violation of a controller that confirmed an ISR although the partition had changed since its leader's
+/// request.
 fn outdated_isr(
     answer: &Event,
     partition: &TopicPartition,

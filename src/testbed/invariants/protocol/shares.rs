@@ -1,5 +1,5 @@
-//! Checks the locks of share groups: a record has one holder at a time, its acknowledgement is final, and it is delivered until
-//! it has one.
+//! Checks the locks of share groups: a record has one lock holder at a time, its acknowledgement is final, and it is
+//! redelivered until it is acknowledged.
 
 use retrial_history::{
     Event, EventId, GroupChange, Outcome, PositionReason, Settlement, TrialEvent,

@@ -1,7 +1,7 @@
-//! Finds clients that stay stuck when all is healed: a partition that no member owns, an owner that does not get its next record,
-//! and a producer that sends no more.
+//! Finds clients that remain stuck after all faults have healed: a partition that no member owns, an owner that does
+//! not get its next record, and a producer that no longer sends.
 //!
-//! The last two need no logs, because the client that reads them back may hang in the same way.
+//! The last two checks do not need the final logs, because the client that reads them back may hang in the same way.
 
 use retrial_history::{
     ClientEvent, EventId, EventKind, GroupChange, MachineEvent, NodeName, Outcome, Phase,
@@ -16,9 +16,9 @@ use crate::exemptions::{of_lag, of_ownership};
 use crate::replicas::Replicas;
 use crate::violation::{Violation, at};
 
-/// By so many nanoseconds after the last change of the cluster a producer has connected and knows its leaders.
+/// How long after the last change in the cluster a producer has reconnected and knows its leaders, in nanoseconds.
 const RECONNECTED: u64 = 4_000_000_000;
-/// So many records in a row are no bad luck.
+/// This many consecutive failed sends are not a coincidence.
 const FAILURES_OF_A_STUCK_PRODUCER: usize = 5;
 
 pub(super) fn of_producers(model: &Model<'_>, findings: &mut Findings) {
@@ -74,7 +74,8 @@ fn lag(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Option<Rec
     later.find(|it| model.may_read(group, partition, it.offset)).map(|it| at(partition, it.offset))
 }
 
-/// The same, unless the group has processed the partition's last record or has moved past it. Then only a commit is missing.
+/// Like [`lag`], but `None` if the group has processed the partition's last record or moved past it, so that only a
+/// commit is missing.
 pub(super) fn unprocessed(
     model: &Model<'_>,
     group: &str,
@@ -89,7 +90,8 @@ pub(super) fn unprocessed(
     (!is_done).then_some(first)
 }
 
-/// Checks whether a producer whose records were taken before has given up all those since the heal, without sending any.
+/// Checks whether all of a producer's records since the heal phase have expired unsent, although earlier ones were
+/// acknowledged.
 fn stuck_producer(model: &Model<'_>, producer: &str) -> Option<Violation> {
     let events = &model.history.events;
     let heal = events.iter().position(|event| {
@@ -132,7 +134,7 @@ fn stuck_owners(model: &Model<'_>, group: &str) -> Vec<Violation> {
     let Some(end) = model.stood_still.map(|end| model.history.event(end)) else {
         return Vec::new();
     };
-    // A transaction that may still be open holds up the records after it.
+    // A transaction that may still be open blocks the records after it.
     if model.logs.is_empty() && model.transactions.all.iter().any(|it| it.told.is_none()) {
         return Vec::new();
     }
@@ -176,7 +178,7 @@ fn stuck_owners(model: &Model<'_>, group: &str) -> Vec<Violation> {
     stuck.collect()
 }
 
-/// A consumer waits for its committed offset for as long as a transaction may replace that.
+/// A consumer waits for its committed offset as long as an open transaction may replace it.
 fn why_no_position(model: &Model<'_>, group: &str) -> Cause {
     let mut changes = model.group(group).decisions.iter().filter_map(|event| event.kind.group());
     match changes.any(|(_, change)| matches!(change, GroupChange::OffsetsPending { .. })) {
@@ -193,7 +195,7 @@ fn without_owner(
 ) -> Option<(EventId, Violation)> {
     let partition: &TopicPartition = &unread.partition;
     let end = model.stood_still.unwrap_or(model.logs.get(partition)?.event);
-    // The members that run, each with true if it reads the partition.
+    // The running members, and whether each consumes the partition.
     let mut members: SortedMap<&NodeName, bool> = SortedMap::new();
     let mut since = model.incarnations.last(partition).created();
     let mut says = format!("{partition} was created");

@@ -1,4 +1,4 @@
-//! Follows how far any replica has shown each partition as committed.
+//! Tracks the highest high watermark that any replica of each partition has reported.
 
 use retrial_history::{Event, EventId, EventKind, PartitionChange, ReplicaChange};
 use retrial_types::{Offset, TopicPartition};

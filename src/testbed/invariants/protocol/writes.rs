@@ -1,4 +1,4 @@
-//! Checks that an acknowledged record stays in its log until a replica loses it, or its time is over.
+//! Checks that an acknowledged record stays in its log until a replica loses it or its retention expires.
 
 use retrial_history::{Event, LogChange};
 use retrial_model::{Acked, FinalLog, Model, covers, may_remove};
@@ -20,7 +20,7 @@ pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
     if !model.incarnations.have_deletions() {
         return;
     }
-    // Real programs set the timestamps by which retention goes.
+    // Real programs set their own timestamps, on which retention is based.
     for is_of_program in [false, true] {
         let of = |acked: &Acked<'_>| is_real(model, &acked.record.producer) == is_of_program;
         for violation in deleted_too_early(model, of) {
@@ -35,7 +35,8 @@ fn awaits_replicas(model: &Model<'_>, acked: &Acked<'_>) -> bool {
     model.history.setup.producers.get(&acked.record.producer).is_some_and(|it| &*it.acks == "all")
 }
 
-/// Checks that a record that was acknowledged without an offset is in its log. Kafka responds so to an old duplicate.
+/// Checks that a record that was acknowledged without an offset is in its log. Kafka responds this way to an old
+/// duplicate.
 fn without_offset(model: &Model<'_>, acked: &Acked<'_>) -> Option<Violation> {
     let Acked { record, partition, event, .. } = *acked;
     let is_kept = !model.incarnations.at(partition, event).is_deleted() && event < model.read_back;
@@ -47,8 +48,8 @@ fn without_offset(model: &Model<'_>, acked: &Acked<'_>) -> Option<Violation> {
     })
 }
 
-/// Returns a violation for each deletion that took some of these records too early: before `retention.ms` had passed since they
-/// were sent, or beyond the offset that an operator had named.
+/// Returns a violation for each deletion that removed some of these records too early: before `retention.ms` had
+/// elapsed since they were sent, or beyond the offset that an operator requested.
 pub fn deleted_too_early(model: &Model<'_>, of: impl Fn(&Acked<'_>) -> bool) -> Vec<Violation> {
     let mut violations = Breaches::new();
     for acked in model.acked.iter().filter(|acked| of(acked)) {
@@ -72,7 +73,8 @@ pub fn deleted_too_early(model: &Model<'_>, of: impl Fn(&Acked<'_>) -> bool) -> 
     violations.into_violations()
 }
 
-/// Checks the acknowledged records that are not at their offsets at the end, although no leader began without them.
+/// Checks the acknowledged records that are not at their offsets in the final log, although no leader was elected
+/// without them.
 pub(super) fn at_end(model: &Model<'_>, replicas: &Replicas<'_>, findings: &mut Findings) {
     if model.no_end().is_some() {
         return;
@@ -114,19 +116,19 @@ pub(super) fn at_end(model: &Model<'_>, replicas: &Replicas<'_>, findings: &mut 
     }
 }
 
-/// True if an election or a recovery took the record. `replicas` checks whether they were allowed to.
+/// True if an election or a recovery removed the record. `replicas` checks whether they were allowed to.
 fn was_truncated(model: &Model<'_>, replicas: &Replicas<'_>, acked: &Acked<'_>) -> bool {
     let Acked { partition, offset, event, .. } = *acked;
     let election = replicas.partition(partition).and_then(|it| lost_by_election(it, offset, event));
     if awaits_replicas(model, acked) {
-        // The power loss of one replica does not take a replicated record.
+        // The power loss of one replica must not lose a replicated record.
         return election.is_some_and(|it| it.cause != Cause::UnflushedPowerLoss);
     }
     let mut recoveries = model.recoveries.get(partition).into_iter().flatten();
     election.is_some() || recoveries.any(|(recovery, end)| *recovery > event && *end <= offset)
 }
 
-/// True if the batch that the leader took for the original has the sequence number of the supposed retry.
+/// True if the batch that the leader matched as the original has the same sequence number as the supposed retry.
 fn repeats_a_sequence(model: &Model<'_>, duplicate: &Event) -> bool {
     let Some((partition, LogChange::Deduplicated { base_offset, base_sequence })) =
         duplicate.kind.log()
@@ -147,7 +149,7 @@ fn why_gone(model: &Model<'_>, log: &FinalLog<'_>, acked: &Acked<'_>) -> Option<
         let says = format!("{record} is at {}", at(partition, there.offset));
         return Some((Cause::WrongSendResult, Evidence::new(log.event, says)));
     }
-    // The marker is not about it if the offset holds another record.
+    // The marker does not apply to the record if the offset holds a different one.
     let is_other = log.at(offset).is_some_and(|it| it.id.as_ref() != Some(record));
     if let Some(marker) = model.transactions.abort_of(acked).filter(|_| !is_other) {
         let says = format!("the marker at offset {} aborts it", marker.batch.base);

@@ -1,4 +1,4 @@
-//! Lists the invariants that each historical behaviour is known to violate, and those that cannot be checked on Apache Kafka.
+//! Lists the invariants that each historical bug is known to violate, and those that cannot be checked on Apache Kafka.
 
 use retrial_history::Setup;
 use retrial_plan::Exemption;
@@ -32,7 +32,7 @@ fn known_for(behaviour: &str, is_metadata: bool) -> &'static [&'static [Invarian
         "epoch-checkpoint-fsync" | "segment-dir-fsync" | "truncation-fsync" => {
             &[OF_CONTENT, &[SyncedStays, FollowerSyncs, NoGap, ProducersFollowLog]]
         }
-        // The controllers may go on from other metadata than the brokers have applied.
+        // The controllers may continue from different metadata than the brokers have applied.
         "quorum-flush" | "commit-rule" if is_metadata => &[OF_CONTENT, &[SyncedStays]],
         _ if is_metadata => &[],
         "fetch-epoch-check" | "isr-join-gate" | "high-watermark-over" => &[OF_CONTENT],

@@ -1,7 +1,7 @@
-//! Explains why a replica shows or keeps other records than its leader.
+//! Explains why a replica exposes or keeps different records than its leader.
 //!
-//! This needs the whole history, because the cause depends on whether a follower truncates its own records after it has
-//! shown them, or never.
+//! This needs the whole history, because the cause depends on whether the follower truncates its own records after
+//! exposing them, or never does.
 
 use retrial_history::{EventId, NodeName};
 use retrial_plan::Cause;
@@ -10,7 +10,7 @@ use retrial_types::Offset;
 use super::{log::Placed, partition::Partition};
 use crate::violation::Evidence;
 
-/// A batch of a replica where leaders have shown another.
+/// A batch of a replica at an offset where leaders have exposed a different one.
 #[derive(Clone, Debug)]
 pub(super) struct Divergence {
     pub node: NodeName,
@@ -19,7 +19,7 @@ pub(super) struct Divergence {
     pub event: EventId,
 }
 
-/// A follower learned its leader.
+/// A follower learnt who its leader is.
 #[derive(Debug)]
 pub(super) struct Followed<'a> {
     pub event: EventId,
@@ -36,8 +36,7 @@ pub(super) struct DivergedFrom<'a> {
 }
 
 impl Partition<'_> {
-    /// Returns the cause, and the evidence that the divergence itself does not have. `None` if the history shows no
-    /// cause.
+    /// Returns the cause, with evidence beyond the divergence itself. Returns `None` if the history shows no cause.
     pub(super) fn why(&self, divergence: &Divergence) -> Option<(Cause, Vec<Evidence>)> {
         self.shown_before_truncation(divergence)
             .or_else(|| self.stale_follower(divergence))
@@ -61,7 +60,8 @@ impl Partition<'_> {
         Some((Cause::ShownBeforeTruncation, why))
     }
 
-    /// Checks whether it took records of an epoch that it did not know, after records that their leader had truncated.
+    /// Checks whether the replica appended records of an epoch that it did not know, after records that the leader had
+    /// truncated.
     fn stale_follower(&self, divergence: &Divergence) -> Option<(Cause, Vec<Evidence>)> {
         let Divergence { node, own, .. } = divergence;
         let (followed, taken) = self.taken_behind(divergence)?;

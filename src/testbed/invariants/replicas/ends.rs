@@ -1,4 +1,4 @@
-//! Checks the invariants when a role, a high watermark or an ISR changes.
+//! Checks the invariants when a replica's role, log or high watermark changes, or a partition's ISR.
 
 use retrial_history::{BatchAt, ElectionKind, Event, EventId, Setup};
 use retrial_model::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
@@ -66,8 +66,8 @@ impl<'a> Partition<'a> {
         Some(Seen::new(Invariant::ServesInEpoch, what, why))
     }
 
-    /// Checks that the new leader has all that leaders of earlier epochs showed as committed. Missing records are
-    /// forgotten, because those that this leader shows take their place.
+    /// Checks that the new leader has everything that leaders of earlier epochs exposed as committed. Missing records
+    /// are then forgotten, because this leader's records replace them.
     fn lacks(&mut self, event: &'a Event, epoch: i32) -> Option<Seen> {
         self.examine(Invariant::CommittedStays);
         let log = &self.replicas.entry(&event.node).or_default().log;
@@ -112,11 +112,11 @@ impl<'a> Partition<'a> {
         let replica = self.replicas.get(&**cut.node)?;
         let own = replica.log.at(cut.to)?;
         let shown = self.committed.at(cut.to).filter(|shown| shown.batch == own.batch)?;
-        // A leader of an earlier epoch may lack what is committed without this replica.
+        // A leader of an earlier epoch may lack records that were committed in a later one.
         if replica.followed.last().is_some_and(|followed| followed.epoch < shown.epoch) {
             return self.exempt(Exemption::StaleLeader);
         }
-        // A deposed leader may go on with its followers after an unclean election, and what it shows then is lost.
+        // After an unclean election a deposed leader may continue with its followers, and what it commits then is lost.
         let mut later = self.elections.iter().filter(|(epoch, _)| **epoch > shown.epoch);
         if later.any(|(_, (how, elected))| *how == ElectionKind::Unclean && *elected < shown.event)
         {
@@ -148,8 +148,8 @@ impl<'a> Partition<'a> {
         })
     }
 
-    /// Checks that the batches on a disk follow each other, except where compaction may have removed some. As in Kafka, a power
-    /// loss within a truncation may bring only some of the segments back, and the follower truncates them again.
+    /// Checks that the batches on a disk are contiguous, except where compaction may have removed some. As in Kafka, a
+    /// power loss during a truncation may restore only some of the segments, and the follower truncates them again.
     pub(super) fn has_no_gap(
         &mut self,
         event: &Event,
@@ -176,8 +176,8 @@ impl<'a> Partition<'a> {
         Some(Seen::new(Invariant::NoGap, what.clone(), vec![Evidence::new(event.id, what)]))
     }
 
-    /// Checks that a follower has synced what it had to, when it appends what it has fetched since. A power loss could otherwise
-    /// leave old records among the new ones, or take acknowledged ones.
+    /// Checks that a follower has done any required sync before it appends the next fetch. Otherwise a power loss could
+    /// leave old records among the new ones, or lose acknowledged ones.
     pub(super) fn has_synced(&mut self, event: &'a Event) -> Option<Seen> {
         self.examine(Invariant::FollowerSyncs);
         // The batches of one fetch come at the same time.
@@ -191,8 +191,8 @@ impl<'a> Partition<'a> {
         Some(Seen::new(Invariant::FollowerSyncs, what, why))
     }
 
-    /// Takes other replicas, and checks that none that is in sync goes while an added one is behind. `isr` is the ISR of the
-    /// same decision, if that has grown.
+    /// Applies a new replica set, and checks that no in-sync replica is removed while an added one is still catching
+    /// up. `isr` is the ISR from the same controller decision, if it expanded.
     pub(super) fn reassigned(
         &mut self,
         event: &Event,
@@ -267,7 +267,7 @@ impl<'a> Partition<'a> {
         seen
     }
 
-    /// Checks and records the batches between `from` and `to`, which a leader shows as committed.
+    /// Checks and records the batches between `from` and `to`, which a leader exposes as committed.
     fn show(&mut self, event: &'a Event, epoch: i32, from: Offset, to: Offset) -> Option<Seen> {
         let log = &self.replicas.get(&*event.node)?.log;
         let batches: Vec<Placed> = log.between(from.max(self.compared_from), to).to_vec();
@@ -292,7 +292,7 @@ impl<'a> Partition<'a> {
         seen
     }
 
-    /// Checks that a follower has the records that leaders have shown, up to its high watermark.
+    /// Checks that a follower has the records that leaders have exposed, up to its high watermark.
     fn compare(&mut self, event: &Event, from: Offset, to: Offset) -> Option<Seen> {
         let log = &self.replicas.get(&*event.node)?.log;
         let mut compared = 0;
@@ -438,8 +438,8 @@ impl<'a> Partition<'a> {
         others.chain(unasked).collect()
     }
 
-    /// Checks that a leader has asked for each new member of the ISR, each time that it joins. Without a member that stays, the
-    /// controller has elected the new one.
+    /// Checks that a leader requested each addition to the ISR. If no previous member remains, the controller elected
+    /// the new one instead.
     fn joined_unasked(&mut self, event: &Event, isr: &SortedSet<&'a str>) -> Option<Seen> {
         let before = &self.reported.as_ref()?.isr;
         let joined: Vec<&str> = isr.difference(before).copied().collect();
@@ -485,7 +485,7 @@ fn joined(isr: &SortedSet<&str>) -> String {
     isr.iter().copied().collect::<Vec<_>>().join(",")
 }
 
-/// Returns the voters that do not count, if the others are no majority.
+/// Returns the voters for which `counts` is false, if the others are not a majority.
 fn minority(setup: &Setup, counts: impl Fn(&str) -> bool) -> Option<Vec<&str>> {
     let voters = setup.voters.iter().map(|voter| &**voter);
     let lacking: Vec<_> = voters.filter(|voter| !counts(voter)).collect();
@@ -493,7 +493,7 @@ fn minority(setup: &Setup, counts: impl Fn(&str) -> bool) -> Option<Vec<&str>> {
     (!lacking.is_empty() && rest * 2 <= setup.voters.len()).then_some(lacking)
 }
 
-/// True if the quorum syncs its log. Before 2.8 it did not, and promised only that a majority has the record.
+/// True if the quorum syncs its log. Before 2.8 it did not, and guaranteed only that a majority has the record.
 fn syncs_its_log(setup: &Setup) -> bool {
     !setup.behaviours.iter().any(|behaviour| &**behaviour == "quorum-flush")
 }

@@ -10,17 +10,19 @@ use super::partition::{Partition, Replica};
 use super::{divergence::Divergence, log::Placed};
 use crate::violation::Evidence;
 
-/// For so many nanoseconds a batch may be on its way to the followers: ten times the default of `replica.fetch.wait.max.ms`.
+/// How long a batch may take to reach the followers, in nanoseconds: ten times the default of
+/// `replica.fetch.wait.max.ms`.
 const ON_ITS_WAY: u64 = 5_000_000_000;
 
-/// Returns the first event that is too near the end for its batch to be judged. A partition never rests if its followers wait
-/// for `replica.fetch.min.bytes`, and a group commits by a timer.
+/// Returns the first event that is too close to the end for its batch to be checked. A partition never becomes
+/// quiescent if its followers wait for `replica.fetch.min.bytes` and a group commits on a timer.
 pub(super) fn first_young(events: &[Event]) -> EventId {
     let end = events.last().map_or(0, |last| last.at);
     EventId(events.partition_point(|event| event.at + ON_ITS_WAY <= end) as u32)
 }
 
-/// Judges a partition at `event`, when everything has healed and settled. Appends from `young` on may be on their way.
+/// Checks a partition at `event`, when everything has healed and settled. Appends from `young` on may still be in
+/// flight.
 pub(super) fn judge(partition: &mut Partition<'_>, event: EventId, young: EventId) -> Vec<Seen> {
     let Some(reported) = &partition.reported else { return Vec::new() };
     if reported.replicas.len() < 2 {
@@ -75,7 +77,7 @@ fn not_healed(what: String, since: EventId, event: EventId) -> Seen {
 struct Unequal {
     what: String,
     since: EventId,
-    /// The replica that holds other records, and the first of them.
+    /// The replica that holds different records, and the first of them.
     divergence: Option<(NodeName, Placed)>,
 }
 
@@ -90,7 +92,7 @@ fn unequal(partition: &Partition<'_>, leader: &str, young: EventId) -> Option<Un
     let due = on_their_way.map(|placed| placed.batch.base).fold(end, Offset::min);
     let mut committed =
         partition.committed.end().max(partition.compared_from).max(leads.high_watermark);
-    // A leader that keeps the high watermark of its checkpoint reports none in its term. Its followers show it.
+    // A leader that keeps the high watermark from its checkpoint reports none during its term, but its followers do.
     if leads.high_watermark == Offset(0) {
         let followed = partition.replicas.values().map(|replica| replica.high_watermark);
         committed = followed.fold(committed, Offset::max);

@@ -15,35 +15,36 @@ use crate::violation::{Evidence, Violation};
 pub enum Invariant {
     /// Two brokers never lead a partition, or the quorum, in the same epoch.
     OneLeaderPerEpoch,
-    /// A leader has every record that leaders of earlier epochs have shown as committed, and shows the same.
+    /// A leader has every record that leaders of earlier epochs have exposed as committed, and exposes the same
+    /// records.
     CommittedStays,
-    /// Below its high watermark, every replica has the records that leaders have shown.
+    /// Below its high watermark, every replica has the records that leaders have exposed.
     ReplicasAgree,
     /// A leader's high watermark is within the log of every member of the ISR, or of a majority of the quorum.
     HighWatermarkWithinIsr,
-    /// As long as a broker leads in one epoch its high watermark does not fall.
+    /// A leader's high watermark does not decrease within an epoch.
     HighWatermarkRises,
     /// Leaders use only ISRs that the controller has decided.
     IsrByController,
     /// Only a leader appends producers' records, in an epoch that the controller gave it.
     ServesInEpoch,
-    /// After the heal every partition has a leader, its full ISR, and equal logs that are all committed.
+    /// After the heal phase every partition has a leader, its full ISR, and equal logs that are all committed.
     Heals,
-    /// A follower truncates no record that its leaders have shown as committed.
+    /// A follower truncates no record that its leaders have exposed as committed.
     FollowersKeepCommitted,
     /// A voter votes for one candidate in an epoch, unless its disk lost the vote.
     OneVotePerEpoch,
-    /// After a recovery or a truncation a replica has the last batches and the transactions that its log has.
+    /// After a recovery or a truncation, a replica's producer state and transactions match its log.
     ProducersFollowLog,
-    /// A recovery finds all that the replica had synced, unless its disk lied or was damaged.
+    /// A recovery finds all that the replica had synced, unless its disk lied or was corrupted.
     SyncedStays,
     /// A reassignment removes replicas that are in sync only when the added ones have caught up.
     ReassignmentWaits,
-    /// The controller takes a follower into the ISR only once for each request of a leader.
+    /// The controller adds a follower to the ISR at most once for each request of a leader.
     IsrByLeader,
     /// A follower syncs a truncation before it appends more, and with `flush.messages=1` also each fetch.
     FollowerSyncs,
-    /// A log has each offset that compaction has not passed over.
+    /// A log has no gaps, except where it has been compacted.
     NoGap,
 }
 
@@ -68,7 +69,7 @@ impl Invariant {
         Invariant::NoGap,
     ];
 
-    /// Returns Jepsen's name, or Kafka's words, for a violation of the invariant.
+    /// Returns the name of a violation of the invariant, which is Jepsen's where there is one.
     pub(super) fn anomaly(self) -> &'static str {
         match self {
             Invariant::OneLeaderPerEpoch => "two-leaders",
@@ -93,14 +94,14 @@ impl Invariant {
 
 named!(Invariant);
 
-/// An invariant that broke.
+/// A violation of an invariant.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct InvariantViolation {
     pub invariant: Invariant,
     pub partition: TopicPartition,
     pub violation: Violation,
-    /// Set if Kafka itself does not keep the invariant here.
+    /// Set if Kafka itself does not maintain the invariant here.
     pub exemption: Option<Exemption>,
 }
 
@@ -108,12 +109,12 @@ pub struct InvariantViolation {
 pub(super) struct Seen {
     pub invariant: Invariant,
     pub what: Arc<str>,
-    /// The first and last offset that are concerned.
+    /// The first and last affected offset.
     pub offsets: Option<(retrial_types::Offset, retrial_types::Offset)>,
     pub why: Vec<Evidence>,
-    /// The records that differ, if the violation is about such.
+    /// The records that differ, if the violation is a divergence.
     pub divergence: Option<Divergence>,
-    /// The oldest leader epoch of the records that are concerned.
+    /// The oldest leader epoch of the affected records.
     pub epoch: i32,
 }
 

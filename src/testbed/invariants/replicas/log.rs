@@ -1,9 +1,9 @@
-//! Keeps the batches of each replica's log, as far as the history shows them, and those shown as committed.
+//! Keeps the batches of each replica's log, as far as the history shows them, and those exposed as committed.
 
 use retrial_history::{BatchAt, EventId, NodeName};
 use retrial_types::Offset;
 
-/// A batch, and the event by which it came into the log.
+/// A batch, and the event at which it entered the log.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Placed {
     pub batch: BatchAt,
@@ -61,7 +61,7 @@ impl ReplicaLog {
         self.batches.get(index).filter(|placed| placed.batch.base <= offset)
     }
 
-    /// Returns the batches that have an offset from `from` up to `to`, without the latter.
+    /// Returns the batches that overlap `from..to`.
     pub(crate) fn between(&self, from: Offset, to: Offset) -> &[Placed] {
         let first = self.batches.partition_point(|placed| placed.batch.last < from);
         let last = self.batches.partition_point(|placed| placed.batch.base < to);
@@ -82,7 +82,7 @@ impl ReplicaLog {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shown<'a> {
     pub batch: BatchAt,
-    /// The leader that showed it first, with the epoch and the event.
+    /// The leader that exposed it first, with the epoch and the event.
     pub by: &'a NodeName,
     pub epoch: i32,
     pub event: EventId,

@@ -2,7 +2,8 @@
 //!
 //! Kafka acknowledges from the page cache, and relies on replicas that do not fail together. A loss is exempted if at
 //! least `min.insync.replicas` replicas lost records, by a power loss, a lying disk or a wiped one. An unclean election
-//! is a choice. The metadata quorum syncs before it acknowledges, so only a disk that lied or was wiped exempts it.
+//! is a deliberate setting. The metadata quorum syncs before it acknowledges, so only a disk that lied or was wiped
+//! exempts it.
 //!
 //! Neither exempts the records of later leader epochs.
 

@@ -1,9 +1,17 @@
 //! Follows replication and the quorum through a history, and checks the invariants at each event.
 //!
-//! For each partition a [`Replicas`] keeps every replica's log, the leader, the controller's last report, and the
-//! batches that leaders have shown as committed. The metadata log is a partition like any other, except that a majority
-//! of the voters commits its records, not the ISR. Each violation names its cause, and its exemption if a setting
-//! permits it, or more faults than Kafka tolerates.
+//! For each partition, [`Replicas`] tracks every replica's log, the leader, the controller's last report, and the
+//! batches that leaders have exposed as committed. The metadata log is a partition like any other, except that its
+//! records are committed by a majority of the voters instead of the ISR. Each violation names its cause, and has an
+//! exemption if a setting permits it or there were more faults than Kafka tolerates.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | `invariant` | the list of invariants |
+//! | `model`, `partition`, `log` | the tracked state, and how events update it |
+//! | `ends`, `producers`, `heal` | the checks: at each change, after producer state is rebuilt, and at the end |
+//! | `losses`, `behaviours` | the causes and exemptions of violations |
+//! | `divergence`, `story` | evidence for diverged logs, and for records lost in an election |
 
 mod behaviours;
 mod divergence;

@@ -102,7 +102,7 @@ impl<'a> Replicas<'a> {
         })
     }
 
-    /// Lets the partition judge, and adds each violation with its cause.
+    /// Runs a check on the partition, and records each violation with its cause.
     fn judge(
         &mut self,
         id: &'a TopicPartition,
@@ -197,7 +197,8 @@ impl<'a> Replicas<'a> {
         self.break_one_vote(node, what, why);
     }
 
-    /// Checks that a voter that starts still has its last vote. A second candidate seldom comes in time to show that.
+    /// Checks that a restarted voter still has its last vote. A second candidate rarely appears in time to reveal a
+    /// lost one.
     fn take_election(&mut self, event: &'a Event, epoch: i32, has_chosen: bool) {
         let node = &event.node;
         let Some(&(then, candidate, vote)) = self.votes.get(&**node) else { return };
@@ -361,7 +362,7 @@ impl<'a> Replicas<'a> {
         self.machines.get(node).is_none_or(|machine| machine.lies.is_none())
     }
 
-    /// Checks what a replica has read from its disk. A disk that has lied, or a damaged log, may have anything.
+    /// Checks what a replica has read from its disk. A disk that has lied, or a corrupted log, may contain anything.
     fn judge_disk(
         &mut self,
         event: &Event,
@@ -417,7 +418,7 @@ impl<'a> Replicas<'a> {
                 self.judge(id, |it, _| it.isr_changed(event, names(isr), *partition_epoch));
             }
             PartitionChange::ReplicasChanged { replicas } => {
-                // The decision that ends a reassignment may also take the last added replica into the ISR.
+                // The decision that ends a reassignment may also add the last new replica to the ISR.
                 let later = self.events[event.id.0 as usize + 1..].iter();
                 let mut at_once = later.take_while(|next| next.at == event.at);
                 let isr = at_once.find_map(|next| match next.kind.partition_change()? {

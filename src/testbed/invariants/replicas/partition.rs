@@ -13,23 +13,23 @@ use super::{invariant::Invariant, losses::Loss, producers::Author};
 #[derive(Debug, Default)]
 pub(crate) struct Replica<'a> {
     pub(super) log: ReplicaLog,
-    /// True if the partition has left the broker or has come to it, and no event has shown its log since.
+    /// True if a reassignment has removed or added this replica, and no event has shown its log since.
     pub(super) may_be_new: bool,
     /// The log is durable before this offset.
     pub(super) synced: Offset,
-    /// The truncation or the append under the present leader that it has to sync next.
+    /// The truncation or append under the current leader that it must sync next.
     pub(super) owes_sync: Option<&'a Event>,
     pub(super) high_watermark: Offset,
     /// The log has been compared with the committed batches up to here.
     pub(super) compared: Offset,
     /// The epoch in which it leads, and since when.
     pub(super) leads: Option<(i32, EventId)>,
-    /// The fault by which it lost records, until it has them again.
+    /// The fault in which it lost records, until it has them again.
     pub(super) loss: Option<Loss>,
     /// The leaders that it followed, and (`told`) where they reported that logs diverge, in order.
     pub(super) followed: Vec<Followed<'a>>,
     pub(super) told: Vec<DivergedFrom<'a>>,
-    /// The last marker of each producer that it has appended. Those at or behind the log's end are truncated.
+    /// The last marker of each producer that it has appended. Those at or past the log end have been truncated.
     pub(super) markers: SortedMap<i64, Placed>,
     /// The ISR that it knows, with its partition epoch.
     pub(super) confirmed: Option<(i32, SortedSet<&'a str>)>,
@@ -73,7 +73,7 @@ pub struct Takeover<'a> {
     /// The last stop of the previous leader's machine, if that is down or leads again.
     pub stop: Option<EventId>,
     pub how: Option<ElectionKind>,
-    /// The fault by which the new leader had lost records.
+    /// The fault in which the new leader had lost records.
     pub loss: Option<Loss>,
     /// The log ends of the other replicas and their last events, without the previous leader's.
     pub fetched: Vec<(&'a str, Offset, Option<EventId>)>,
@@ -94,14 +94,14 @@ pub struct Truncation<'a> {
 #[allow(missing_docs)]
 pub struct Partition<'a> {
     pub id: &'a TopicPartition,
-    /// The topic's id: another topic of the same name begins from nothing.
+    /// The topic id. A recreated topic starts with empty state.
     pub(super) topic_id: &'a str,
     pub(super) replicas: SortedMap<&'a str, Replica<'a>>,
     /// The leader of each epoch, and since when.
     pub(super) leaders: SortedMap<i32, (&'a NodeName, EventId)>,
     pub(super) committed: Committed<'a>,
-    /// Batches before this offset are compared no more: compaction has rewritten them on some replica, or a leader has deleted
-    /// them. A follower then keeps what differs there for a moment, and never serves it.
+    /// Batches before this offset are no longer compared: compaction has rewritten them on some replica, or a leader
+    /// has deleted them. A follower may briefly keep different records there, but never serves them.
     pub(super) compared_from: Offset,
     pub(super) reported: Option<Reported<'a>>,
     /// The ISR of each partition epoch.
@@ -114,12 +114,12 @@ pub struct Partition<'a> {
     pub truncations: Vec<Truncation<'a>>,
     /// Brokers whose disk was wiped.
     pub(super) wiped: SortedSet<&'a str>,
-    /// The last damage to the bytes of one of its logs.
+    /// The last corruption of one of its logs.
     pub(super) damaged: Option<EventId>,
     /// Batches from producers.
     pub(super) appends: Vec<Placed>,
     pub(super) authors: HashMap<BatchAt, Author>,
-    /// The replicas that a leader has asked to take into the ISR, once for each request that has had no effect.
+    /// The replicas that a leader has proposed for the ISR, once for each request that has not taken effect.
     pub(super) invited: Vec<&'a str>,
     /// True if a reassignment began or ended with a single replica, which reports neither epochs nor high watermarks.
     pub(super) was_alone: bool,
@@ -131,9 +131,9 @@ pub struct Partition<'a> {
     examined: [u64; Invariant::ALL.len()],
     /// The last loss that exceeded what Kafka tolerates, with the last leader epoch whose records it affects.
     pub(super) permitted_loss: Option<(i32, Loss)>,
-    /// One exemption for each check that was left out.
+    /// One exemption for each check that was skipped.
     pub(super) exempted: Vec<Exemption>,
-    /// A loss is exempted if so many replicas lost records.
+    /// A loss is exempted if at least this many replicas lost records.
     pub(super) min_insync_replicas: u32,
 }
 
@@ -195,7 +195,7 @@ impl<'a> Partition<'a> {
         self.examined[invariant as usize] += 1;
     }
 
-    /// Forgets everything if this is another topic of the same name.
+    /// Resets the state if the topic id has changed, which means that the topic was recreated.
     pub(super) fn of_topic(&mut self, topic_id: &'a str) {
         if self.topic_id != topic_id && !topic_id.is_empty() {
             let examined = self.examined;
@@ -229,8 +229,8 @@ impl<'a> Partition<'a> {
         }
     }
 
-    /// Returns the last append at `offset` before `before` whose batch is not in the leader's log at the end. The batch
-    /// that stays there is skipped, because an answer may come after others have taken the offset.
+    /// Returns the last append at `offset` before `before` whose batch is not in the leader's final log. The surviving
+    /// batch is skipped, because a response may arrive after other records have taken the offset.
     pub(super) fn lost_append(&self, offset: Offset, before: EventId) -> Option<&Placed> {
         let leader = self.reported.as_ref().and_then(|reported| reported.leader);
         let stays = leader.and_then(|leader| self.replicas.get(&**leader)?.log.at(offset));

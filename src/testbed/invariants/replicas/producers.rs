@@ -1,7 +1,7 @@
-//! Checks that what a replica knows of its producers is what its log says.
+//! Checks that a replica's producer state matches its log.
 //!
-//! A log builds that state from a snapshot and the batches behind it. A bug there shows much later or never: only when
-//! the replica leads, and a retry or a consumer with `read_committed` comes to that place.
+//! A log rebuilds that state from a snapshot and the batches after it. A bug there shows much later or never: only when
+//! the replica leads, and a retry or a `read_committed` consumer reaches that offset.
 
 use retrial_history::{Event, EventId, KnownProducer, TransactionPart, TransactionResult};
 use retrial_types::{Offset, SortedMap};
@@ -10,7 +10,7 @@ use super::invariant::{Invariant, Seen};
 use super::{log::Placed, partition::Partition};
 use crate::violation::Evidence;
 
-/// The producer of a batch, and the part that the batch has in its transaction.
+/// The producer of a batch, and the batch's role in its transaction.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Author {
     pub producer: i64,
@@ -41,11 +41,11 @@ struct Replay {
     markers: SortedMap<i64, Placed>,
     /// The first batch of each open transaction.
     open: SortedMap<i64, Placed>,
-    /// The abort markers by their offset, each with true if the replay has records of its transaction.
+    /// The abort markers by offset, and whether the replay includes records of their transaction.
     aborts: SortedMap<Offset, (EventId, bool)>,
 }
 
-/// A difference between the state and the log, in words that follow the replica's name, with the batch that shows it.
+/// A difference between the state and the log: a phrase to follow the replica's name, and the batch that shows it.
 type Difference = (String, Option<EventId>);
 
 impl Partition<'_> {

@@ -18,7 +18,7 @@ pub struct LostByElection {
     pub why: Vec<Evidence>,
 }
 
-/// Returns `None` if no leader began without the record. `acked` is the event of its acknowledgement.
+/// Returns `None` if no leader was elected without the record. `acked` is the event of its acknowledgement.
 pub fn lost_by_election(
     partition: &Partition<'_>,
     offset: Offset,
@@ -69,8 +69,8 @@ pub fn lost_by_election(
     Some(LostByElection { cause, election: takeover.event, why })
 }
 
-/// True if the election is unclean, and its leader has a record at the offset from before the append. An earlier election
-/// had taken that record out of the log.
+/// True if the election is unclean, and its leader has a record at the offset from before the append. An earlier
+/// election had removed that record from the log.
 fn brings_back(
     partition: &Partition<'_>,
     takeover: &Takeover<'_>,

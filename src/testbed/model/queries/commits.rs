@@ -1,4 +1,4 @@
-//! Questions about committed offsets: which one is in force, and which others may be.
+//! Queries about committed offsets: which one is in effect, and which others may be.
 
 use retrial_history::{EventId, GroupChange, OffsetReach, Outcome};
 use retrial_types::{Offset, TopicPartition};
@@ -12,7 +12,7 @@ fn has(offsets: &[OffsetReach], partition: &TopicPartition, offset: Offset) -> b
 }
 
 impl<'a> Model<'a> {
-    /// Returns the commits that came into force in this incarnation of the partition, in order.
+    /// Returns the commits that took effect during this lifetime of the partition, in order.
     pub fn commits_in<'i>(
         &'i self,
         group: &'i str,
@@ -55,13 +55,13 @@ impl<'a> Model<'a> {
         &commits[commits.partition_point(|(event, _)| Some(*event) <= since)..]
     }
 
-    /// True if a reported commit may never have come into force: its coordinator was replaced, or its topic deleted.
+    /// True if a reported commit may never have taken effect: its coordinator was replaced, or its topic deleted.
     fn is_doubtful(&self, partition: &TopicPartition, commit: EventId) -> bool {
         let incarnation = self.incarnations.at(partition, commit);
         self.is_stale(commit) || incarnation.deleted_before(commit).is_some()
     }
 
-    /// Returns the commits that certainly came into force until the event, in order.
+    /// Returns the commits that definitely took effect up to the event, in order.
     pub fn accepted_commits(
         &self,
         group: &str,
@@ -73,8 +73,8 @@ impl<'a> Model<'a> {
         certain.map(|(event, commit)| (*event, commit.offset))
     }
 
-    /// True if the offset may be in force at the event, although it is not among the accepted commits: its request has no
-    /// response, a replaced coordinator accepted it, or it is in a transaction that its program has asked to commit.
+    /// True if the offset may be in effect at the event although it is not among the accepted commits: its request got
+    /// no response, a replaced coordinator accepted it, or it is in a transaction whose commit was requested.
     pub fn may_be_committed(
         &self,
         group: &str,
@@ -103,8 +103,9 @@ impl<'a> Model<'a> {
             })
     }
 
-    /// The same for the end of the trial. Then a commit that failed for its member may be in force too: its coordinator may
-    /// have appended it before it was replaced. So may the offsets of a transaction whose end no coordinator has reported.
+    /// Like [`Self::may_be_committed`], for the end of the trial. By then a commit that returned an error may also be
+    /// in effect, because the coordinator may have appended it before being replaced. So may the offsets of a
+    /// transaction whose end no coordinator has reported.
     pub fn may_be_committed_last(
         &self,
         group: &str,
@@ -129,7 +130,7 @@ impl<'a> Model<'a> {
             })
     }
 
-    /// True if a commit of at least this offset came into force between the two events.
+    /// True if a commit of at least this offset took effect between the two events.
     fn is_reached(
         &self,
         group: &str,

@@ -1,4 +1,4 @@
-//! Questions about faults, machines, and the way in which the trial ended.
+//! Queries about faults, machines, and how the trial ended.
 
 use retrial_history::{Event, EventId, EventKind, FaultKind, MachineEvent, TrialEvent};
 use retrial_types::TopicPartition;
@@ -6,14 +6,14 @@ use retrial_types::TopicPartition;
 use crate::clients::machine_of;
 use crate::model::Model;
 
-/// The reason why the history lacks the state at the end.
+/// The reason why the history lacks the final logs and offsets.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum NoEnd<'a> {
     /// The trial reached a limit while this was pending.
     Limit(&'a str),
     /// A node's code panicked.
     Crashed,
-    /// The plan has no heal, so the logs were not read back.
+    /// The plan has no heal phase, so the logs were not read back.
     NotReadBack,
 }
 
@@ -42,14 +42,16 @@ impl<'a> Model<'a> {
         })
     }
 
-    /// Returns the cut-off of a real producer, which may have had more to send than the history shows.
+    /// Returns the event at which the trial stopped waiting for a real producer, which may have had more records to
+    /// send.
     pub fn cut_off_program(&self, producer: &str) -> Option<&'a Event> {
         let machine = machine_of(producer);
         self.cut_off(machine)
             .filter(|_| self.is_program(machine) && self.group_of(machine).is_none())
     }
 
-    /// Returns the cut-off of a real producer that writes to a topic of the group.
+    /// Returns the event at which the trial stopped waiting for a real producer that writes to one of the group's
+    /// topics.
     pub fn cut_off_input(&self, group: &str) -> Option<&'a Event> {
         self.cut_offs.first()?;
         let planned = self.history.setup.producers.iter().map(|(name, it)| (name, &it.topic));
@@ -59,7 +61,7 @@ impl<'a> Model<'a> {
         writers.find_map(|(producer, _)| self.cut_off_program(producer))
     }
 
-    /// Returns why the history lacks the logs and offsets at the end; `None` if it has them.
+    /// Returns why the history lacks the final logs and offsets; `None` if it has them.
     pub fn no_end(&self) -> Option<NoEnd<'a>> {
         match self.cut_short {
             Some(Event { kind: EventKind::Trial(TrialEvent::NoProgress { what }), .. }) => {

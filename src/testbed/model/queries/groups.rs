@@ -1,4 +1,4 @@
-//! Questions about groups: their members, topics, deliveries and positions.
+//! Queries about groups: their members, topics, deliveries and positions.
 
 use std::sync::Arc;
 
@@ -11,12 +11,12 @@ use crate::clients::machine_of;
 use crate::{groups::GroupLog, model::Model, timelines::Incarnation};
 
 impl<'a> Model<'a> {
-    /// Returns all that happened in a group; nothing for an unknown name.
+    /// Returns the events of a group; they are empty for an unknown name.
     pub fn group(&self, group: &str) -> &GroupLog<'a> {
         self.group_logs.get(group).unwrap_or(&self.no_group)
     }
 
-    /// Returns what the event says about the group, unless it is of a coordinator that another one has replaced.
+    /// Returns the group's change in this event, unless the coordinator that reported it had been replaced.
     pub fn decided<'e>(&self, event: &'e Event, group: &str) -> Option<&'e GroupChange> {
         let (of, change) = event.kind.group()?;
         (**of == *group && !self.is_stale(event.id)).then_some(change)
@@ -33,7 +33,7 @@ impl<'a> Model<'a> {
         })
     }
 
-    /// Returns the offset that a consumer was to read next just before the event, and the event that put it there.
+    /// Returns a consumer's position just before the event, and the event that set it.
     pub fn position(
         &self,
         node: &str,
@@ -45,15 +45,15 @@ impl<'a> Model<'a> {
         Some(((*offset)?, *since))
     }
 
-    /// True if the group lost all of its members between the two events. It then counts generations from the start, and
-    /// accepts commits of any client.
+    /// True if the group lost all of its members between the two events. Its generation may then restart, and it
+    /// accepts commits from any client.
     pub fn was_emptied(&self, group: &str, from: EventId, to: EventId) -> bool {
         let assignments = self.groups.get(group).map_or(&[][..], |it| it.assignments.until(to));
         let mut since = assignments.iter().rev().take_while(|(event, _)| *event > from);
         since.any(|(_, assignment)| assignment.is_complete && assignment.members.is_empty())
     }
 
-    /// True if the client is a real program, whose inner state the history does not have.
+    /// True if the client is a real program, whose internal state the history does not show.
     pub fn is_program(&self, node: &str) -> bool {
         let node = machine_of(node);
         self.history.setup.programs.iter().any(|program| **program == *node)
@@ -83,13 +83,13 @@ impl<'a> Model<'a> {
         self.history.setup.groups.get(group).map_or(&[], |group| &group.topics)
     }
 
-    /// True if the group's consumers can get the record: all of them, or only those that count.
+    /// True if the record is readable at the group's isolation level.
     pub fn may_read(&self, group: &str, partition: &TopicPartition, offset: Offset) -> bool {
         let committed = self.history.setup.groups.get(group).is_some_and(|it| it.read_committed);
         !committed || self.fates.counts(partition, offset)
     }
 
-    /// Returns the positions that members of the group set in this incarnation of the partition, in order.
+    /// Returns the positions that members of the group set during this lifetime of the partition, in order.
     pub fn positions_in<'i>(
         &'i self,
         group: &'i str,
@@ -100,7 +100,7 @@ impl<'a> Model<'a> {
         all.filter(|event| incarnation.has(event.id))
     }
 
-    /// Returns the first position that a member of the group set in this incarnation of the partition.
+    /// Returns the first position that a member of the group set during this lifetime of the partition.
     pub fn first_position(
         &self,
         group: &str,
@@ -113,7 +113,7 @@ impl<'a> Model<'a> {
         }
     }
 
-    /// Returns the start of the log when the group first took up a position in the partition.
+    /// Returns the log start offset at the time when the group first set a position in the partition.
     pub fn beginning(
         &self,
         group: &str,
@@ -125,7 +125,7 @@ impl<'a> Model<'a> {
         Some(incarnation.start_at(first.id))
     }
 
-    /// Returns the member's last join or start before the event. It asks for committed offsets then or later.
+    /// Returns the member's last join or start before the event. It fetches the committed offsets then or later.
     pub fn joined_or_started(&self, group: &str, member: &str, before: EventId) -> EventId {
         let mut joins = self.group(group).joins.iter().map(|join| join.event);
         let joined = joins.rfind(|it| it.id < before && *it.node == *member).map(|it| it.id);

@@ -1,4 +1,4 @@
-//! Questions about a finished history that need several of the model's tables.
+//! Queries about a finished history that combine several of the model's tables.
 
 mod commits;
 mod end;

@@ -1,4 +1,4 @@
-//! Questions about records: when they were sent, how their sends ended, and whether the logs have them.
+//! Queries about records: when they were sent, how their sends ended, and whether the logs have them.
 
 use retrial_history::{ClientEvent, Event, EventId, EventKind, Outcome, ProgramEvent, RecordId};
 use retrial_types::{Offset, TopicPartition};
@@ -8,12 +8,12 @@ use crate::clients::is_part_of;
 use crate::{model::Model, records::Acked, transactions::Transaction};
 
 impl<'a> Model<'a> {
-    /// Returns the event by which the record was sent; `None` if the workload did not send it.
+    /// Returns the event at which the record was sent; `None` if the workload did not send it.
     pub fn sent(&self, record: &RecordId) -> Option<EventId> {
         self.sent.get(record).copied()
     }
 
-    /// Returns the event by which the client gave up the record.
+    /// Returns the event at which the send failed, or ended with an unknown outcome.
     pub fn given_up(&self, record: &RecordId) -> Option<EventId> {
         self.ended.get(record).copied().filter(|ended| {
             let program = self.history.event(*ended).kind.program();
@@ -21,7 +21,7 @@ impl<'a> Model<'a> {
         })
     }
 
-    /// True if the producer knows the outcome of the send, or has given it up.
+    /// True if the send has ended, with any outcome.
     pub fn has_ended(&self, record: &RecordId) -> bool {
         self.ended.contains_key(record)
     }
@@ -45,14 +45,14 @@ impl<'a> Model<'a> {
         }
     }
 
-    /// Returns since when a record was there that a client got by this event. The client may have held it back.
+    /// Returns the earliest known event at which a record existed that a client received at `event`: its
+    /// acknowledgement, if that is earlier. The client may have buffered the record.
     pub fn there_since(&self, record: &RecordId, event: EventId) -> EventId {
         let late = self.late.get(record).copied();
         late.unwrap_or_else(|| self.ack_of(record).map_or(event, |acked| acked.event.min(event)))
     }
 
-    /// Returns the first batch that the record's producer sent to the partition again, between the record's send and
-    /// its outcome.
+    /// Returns the producer's first batch retry to the partition between the record's send and its outcome.
     pub fn retry_of(&self, id: &RecordId, partition: &TopicPartition) -> Option<&'a Event> {
         let sent = self.sent(id)?;
         let retries = self.retries.get(&id.producer)?;
@@ -64,7 +64,7 @@ impl<'a> Model<'a> {
         })
     }
 
-    /// True if the log still holds the record at the end.
+    /// True if the record is at its offset in the final log.
     pub fn is_in_log(&self, acked: &Acked<'_>) -> bool {
         let log = self.logs.get(acked.partition);
         let there = log.and_then(|log| log.at(acked.offset)).and_then(|it| it.id.as_ref());
@@ -89,15 +89,15 @@ impl<'a> Model<'a> {
         self.history.setup.topics.get(&partition.topic.0).is_some_and(|topic| topic.compacted)
     }
 
-    /// True if `of` names the partition or its topic. It builds no text, because it is called for every record.
+    /// True if `of` names the partition or its topic. It does not allocate, because it is called for every record.
     pub fn is_of(partition: &TopicPartition, of: &str) -> bool {
         let Some(rest) = of.strip_prefix(partition.topic.as_str()) else { return false };
         rest.is_empty()
             || rest.strip_prefix('-').is_some_and(|it| it.parse() == Ok(partition.partition))
     }
 
-    /// Returns the event by which the program first sent the record. A record of a transaction counts for itself, because
-    /// the program has aborted its earlier attempts.
+    /// Returns the event at which the program first sent the record. For a transactional record this is the given
+    /// attempt, because the program has aborted the earlier ones.
     pub fn first_sent(&self, id: &RecordId) -> Option<EventId> {
         match self.transactions.of_record(id) {
             None if id.attempt > 1 => self.sent(&RecordId { attempt: 1, ..id.clone() }),
@@ -105,7 +105,7 @@ impl<'a> Model<'a> {
         }
     }
 
-    /// True if any log has this attempt at a record at the end.
+    /// True if this attempt at a record is in any final log.
     pub fn is_logged(&self, id: &RecordId) -> bool {
         let records = self.logs.values().flat_map(|log| log.records);
         self.logged.get_or_init(|| records.filter_map(|it| it.id.clone()).collect()).contains(id)
@@ -123,7 +123,7 @@ impl<'a> Model<'a> {
             || self.targets.iter().any(|(node, it)| ***node == *client && Self::is_of(it, of))
     }
 
-    /// Returns the transaction of the record that a log has at the end.
+    /// Returns the transaction of the record at this offset of the final log.
     pub fn transaction_at(
         &self,
         partition: &TopicPartition,
@@ -132,8 +132,8 @@ impl<'a> Model<'a> {
         self.transactions.of_record(self.logs.get(partition)?.at(offset)?.id.as_ref()?)
     }
 
-    /// Returns the last append to the producer's topic that may have been a record without an acknowledgement, and that is
-    /// not in the log any more. Records that were sent before it may have been in the log.
+    /// Returns the last append to the producer's topic that may have contained an unacknowledged record and is no
+    /// longer in the log. Records that were sent before it may once have been in the log.
     pub fn last_vanished_append(&self, producer: &str) -> Option<EventId> {
         let topic = &self.history.setup.producers.get(producer)?.topic;
         let partitions = self.incarnations.all().filter(|(it, _)| it.topic.0 == *topic);
@@ -160,8 +160,8 @@ impl<'a> Model<'a> {
         lasts.max()
     }
 
-    /// Returns the event by which retention deleted the record before `retention.ms` had passed since it was sent, or an
-    /// operator's request deleted more than it named.
+    /// Returns the event that deleted the record too early: by retention before `retention.ms` had elapsed since the
+    /// send, or by an operator's request for a lower offset.
     pub fn early_deletion(&self, acked: &Acked<'_>) -> Option<EventId> {
         let deleted = self.incarnations.at(acked.partition, acked.event).expiry_of(acked.offset)?;
         let topic = self.history.setup.topics.get(&acked.partition.topic.0)?;

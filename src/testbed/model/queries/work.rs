@@ -1,10 +1,10 @@
-//! Questions about the work of a group: whether the history shows it, and how often a record is done.
+//! Queries about a group's work: whether the history shows it, and how often a record was completed.
 
 use retrial_history::{Event, EventId, Outcome, ProgramEvent, Uncertainty};
 
 use crate::model::Model;
 
-/// The reason why the history does not show on which records a real program has worked.
+/// The reason why the history does not show which records a real program processed.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum HiddenWork<'a> {
     /// The scenario names no effect.
@@ -16,7 +16,7 @@ pub enum HiddenWork<'a> {
 }
 
 impl<'a> Model<'a> {
-    /// Returns the first time that Retrial could not observe this about the machine, or about a member of the group.
+    /// Returns the first uncertainty of this kind about the machine, or about a member of the group.
     pub fn uncertainty(&self, of: &str, wanted: Uncertainty) -> Option<&'a Event> {
         self.uncertainties.iter().copied().find(|event| {
             matches!(event.kind.program(), Some(ProgramEvent::Uncertain { about, .. }) if *about == wanted)
@@ -24,7 +24,7 @@ impl<'a> Model<'a> {
         })
     }
 
-    /// Says why the history does not show on which records a group, or a member, has worked; `None` if it does.
+    /// Returns why the history does not show which records a group or member processed; `None` if it does.
     pub fn hidden_work(&self, of: &str) -> Option<HiddenWork<'a>> {
         let name = self.group_of(of).unwrap_or(of);
         let setup = self.history.setup.groups.get(name)?;
@@ -53,7 +53,7 @@ impl<'a> Model<'a> {
         (setup.program && has_committed && !has_worked).then_some(HiddenWork::NothingMatched)
     }
 
-    /// Returns the place of an effect in its group's list of effects; 0 for a simulated member.
+    /// Returns the index of an effect in its group's list of effects; 0 for a simulated member.
     pub fn kind_of_effect(&self, effect: EventId) -> usize {
         match self.history.event(effect).kind.program() {
             Some(ProgramEvent::Observed { effect, .. }) => *effect,
@@ -67,8 +67,8 @@ impl<'a> Model<'a> {
         effects.get(self.kind_of_effect(effect)).is_some_and(|it| it.is_alternative)
     }
 
-    /// Returns the first required effect that is not among these; `None` if they complete a record, as all required
-    /// effects do, or any alternative one.
+    /// Returns the first required effect that is not among `effects`. Returns `None` if they complete a record, which
+    /// takes all required effects or any alternative one.
     pub fn missing_effect(&self, group: &str, effects: &[EventId]) -> Option<usize> {
         let setups = self.history.setup.groups.get(group).map_or(&[][..], |it| &it.effects);
         if setups.len() < 2 {
@@ -83,8 +83,8 @@ impl<'a> Model<'a> {
         missing.or(effects.is_empty().then_some(0))
     }
 
-    /// Returns two of these effects, which are in order, that do a record twice: two of one kind, or an alternative one and
-    /// another way to complete the record.
+    /// Returns two of the ordered `effects` that complete a record twice: two of the same kind, or an alternative
+    /// effect and another way of completing the record.
     pub fn repeated_effect(&self, group: &str, effects: &[EventId]) -> Option<[EventId; 2]> {
         let same = (1..effects.len()).find_map(|later| {
             let kind = self.kind_of_effect(effects[later]);

@@ -1,7 +1,7 @@
-//! Follows which coordinator has loaded a group last.
+//! Tracks which coordinator loaded each group most recently.
 //!
-//! A broker whose metadata lags may load a group in a leader epoch that is over. So the epoch decides first, and then the
-//! order of events.
+//! A broker with stale metadata may load a group in a leader epoch that has already ended. Loads are therefore ordered
+//! by leader epoch first, and by event second.
 
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ impl Coordinators {
                 if partition.topic.as_str() == OFFSETS_TOPIC =>
             {
                 self.epochs.insert((event.node.clone(), partition.partition), *epoch);
-                // A leader that has missed the epochs in between keeps its groups, and loads none again.
+                // A leader that missed the intervening epochs keeps its groups without reloading them.
                 for (group, loads) in &mut self.loads {
                     if partition_of_key(group, self.partitions) == partition.partition {
                         loads.insert(event.node.clone(), (Some(*epoch), event.id));

@@ -34,7 +34,7 @@ pub struct AcceptedCommit {
     pub client: Arc<str>,
 }
 
-/// A group, as its coordinators see it. Only commits are also taken from coordinators that had been replaced.
+/// A group as its coordinators see it. Of the events of a replaced coordinator, only commits are applied.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct GroupTimeline {
     /// The broker that loaded the group last, or decided on its members.
@@ -45,7 +45,7 @@ pub struct GroupTimeline {
     pub is_rebalancing: Timeline<bool>,
     /// The accepted commits of each partition, by its name: they outlive the deletion of a topic.
     pub commits: SortedMap<TopicPartition, Timeline<AcceptedCommit>>,
-    /// The offsets that committed transactions brought into force, likewise.
+    /// The offsets that committed transactions put into effect, also by partition name.
     pub transaction_commits: SortedMap<TopicPartition, Timeline<Offset>>,
     /// Each generation that a coordinator completed or loaded, with its number of members.
     pub generations: Timeline<(i32, usize)>,
@@ -137,9 +137,9 @@ impl GroupTimeline {
 /// A consumer, as it sees itself. One that its coordinator has removed keeps its positions until it notices.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct ConsumerTimeline {
-    /// The generation that its process has joined; `None` outside of the group.
+    /// The generation that its process has joined; `None` while it is not a member.
     pub generation: Timeline<Option<i32>>,
-    /// The next offset that it reads of each partition; `None` while it does not read the partition.
+    /// Its position in each partition; `None` while it does not consume the partition.
     pub positions: SortedMap<TopicPartition, Timeline<Option<Offset>>>,
 }
 

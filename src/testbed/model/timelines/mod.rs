@@ -1,7 +1,7 @@
 //! The cluster's state over time: machines, partitions, groups and consumers.
 //!
-//! [`Timelines`] is folded event by event and owns its data. So the runner can ask for the present state while a trial
-//! runs, and checkers and reports can ask for the state at any event afterwards.
+//! [`Timelines`] is folded event by event and owns its data. So the runner can query the current state while a trial
+//! runs, and checkers and reports can query the state at any event afterwards.
 
 mod coordinators;
 mod groups;

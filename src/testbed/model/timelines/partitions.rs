@@ -1,4 +1,4 @@
-//! Partitions over time: leaders, ISRs and logs. A topic that is deleted and recreated has new partitions of the old names.
+//! Partitions over time: leaders, ISRs and logs. Recreating a topic creates new partitions with the old names.
 
 use retrial_history::{
     ClusterEvent, Event, EventId, EventKind, FaultKind, LogChange, MachineEvent, NodeName,
@@ -31,7 +31,7 @@ pub struct ReplicaLog {
     pub cleaned: Timeline<Offset>,
 }
 
-/// A partition from the creation of its topic to its deletion.
+/// One lifetime of a partition, from its creation to the deletion of its topic. It corresponds to one topic id.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Incarnation {
     created: EventId,
@@ -69,7 +69,7 @@ impl Incarnation {
                 self.leaders.set(event, Leadership { leader: leader.clone(), epoch: *epoch });
             }
             PartitionChange::IsrShrunk { isr, .. } | PartitionChange::IsrGrown { isr, .. } => {
-                // The leader's request is done or outdated, because it names an older partition epoch.
+                // The leader's request has succeeded, or is now stale because it has an older partition epoch.
                 self.awaits_isr_change.set(event, false);
                 self.isr.set(event, isr.clone());
             }
@@ -133,13 +133,13 @@ impl Incarnation {
         self.starts.at(event).copied().unwrap_or_default()
     }
 
-    /// Returns the event by which the log's start moved past the record, if it did.
+    /// Returns the event at which the log start offset moved past the record, if it did.
     pub fn expiry_of(&self, offset: Offset) -> Option<EventId> {
         let starts = self.starts.changes();
         starts.get(starts.partition_point(|(_, start)| *start <= offset)).map(|(event, _)| *event)
     }
 
-    /// Returns the event by which retention or an operator deleted the record, if one did.
+    /// Returns the event at which retention or an operator deleted the record, if one did.
     pub fn deletion_of(&self, offset: Offset) -> Option<EventId> {
         self.expiry_of(offset).or(self.deleted)
     }
@@ -175,12 +175,12 @@ impl Incarnation {
     }
 }
 
-/// Every incarnation of each partition, in order.
+/// Every lifetime of each partition, in order.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Incarnations {
     of: HashMap<TopicPartition, Vec<Incarnation>>,
     topics: SortedMap<TopicName, SortedSet<TopicPartition>>,
-    /// Stands for partitions of which the history says nothing.
+    /// Returned for partitions that the history does not mention.
     whole: Incarnation,
 }
 
@@ -239,14 +239,14 @@ impl Incarnations {
         all.last_mut().expect("pushed above")
     }
 
-    /// Returns the incarnation that the partition had at the event.
+    /// Returns the lifetime of the partition that was current at the event.
     pub fn at(&self, partition: &TopicPartition, event: EventId) -> &Incarnation {
         let all = self.of.get(partition).map_or(&[][..], |all| all);
         let later = all.partition_point(|incarnation| incarnation.created <= event);
         all.get(later.saturating_sub(1)).unwrap_or(&self.whole)
     }
 
-    /// Returns the latest incarnation, whose log is read back at the end.
+    /// Returns the latest lifetime, whose log is read back at the end.
     pub fn last(&self, partition: &TopicPartition) -> &Incarnation {
         self.at(partition, END)
     }
@@ -272,18 +272,18 @@ impl Incarnations {
         self.of.get(partition)?.iter().rev().find_map(|incarnation| incarnation.deleted)
     }
 
-    /// Returns all incarnations of all partitions, in no order.
+    /// Returns all lifetimes of all partitions, in arbitrary order.
     pub fn all(&self) -> impl Iterator<Item = (&TopicPartition, &Incarnation)> {
         self.of.iter().flat_map(|(partition, all)| all.iter().map(move |it| (partition, it)))
     }
 
-    /// True if there was a partition of this name before.
+    /// True if this is a recreation: a partition of the same name existed before.
     pub fn is_again(&self, partition: &TopicPartition, incarnation: &Incarnation) -> bool {
         let all = self.of.get(partition).map_or(&[][..], |all| all);
         all.first().is_some_and(|first| first.created < incarnation.created)
     }
 
-    /// True if the partition at the end is not the first of its name.
+    /// True if the partition was recreated at any time.
     pub fn was_made_again(&self, partition: &TopicPartition) -> bool {
         self.is_again(partition, self.last(partition))
     }

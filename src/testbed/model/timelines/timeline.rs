@@ -5,7 +5,7 @@ use retrial_history::EventId;
 /// An id after that of every event. `timeline.at(END)` is the latest value.
 pub const END: EventId = EventId(u32::MAX);
 
-/// The values of something, each with the event that set it.
+/// The successive values of a variable, each with the event that set it.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Timeline<T>(Vec<(EventId, T)>);
 

@@ -20,7 +20,7 @@ pub enum MachineState {
     Up,
     /// It is suspended.
     Paused,
-    /// It has ended, and lost this.
+    /// It has stopped, with this kind of loss.
     Stopped(Loss),
 }
 
@@ -29,7 +29,7 @@ pub enum MachineState {
 pub enum BrokerState {
     /// Its machine has stopped or started since it registered.
     Gone,
-    /// It is registered, and leads nothing.
+    /// It is registered and fenced.
     Fenced,
     /// It is registered and unfenced.
     Serving,
@@ -109,7 +109,7 @@ impl Timelines {
             ClusterEvent::BrokerUnfenced { broker } => (broker, BrokerState::Serving),
             ClusterEvent::TopicDeleted { .. } => return,
         };
-        // The decision may be about the process before a restart.
+        // The event may refer to the broker's previous process.
         if let Some(known) = self.brokers.get_mut(broker)
             && known.now() != Some(&BrokerState::Gone)
         {
@@ -135,8 +135,8 @@ impl Timelines {
         }
     }
 
-    /// True if a group coordinator reported this event after another one had loaded the group. Its commits are older than
-    /// all that the other one accepted, and are in force only if that accepted none.
+    /// True if a group coordinator reported this event after another one had loaded the group. Its commits precede all
+    /// that its successor accepted, and take effect only if the successor accepted none.
     pub fn is_stale(&self, event: EventId) -> bool {
         self.stale.binary_search(&event).is_ok()
     }
