@@ -58,7 +58,7 @@ pub fn run_benchmark() -> ExitCode {
 
 fn measure(options: Options) -> Result<(), String> {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let root = here.ancestors().nth(2).expect("this crate is two folders deep");
+    let root = here.ancestors().nth(2).expect("this crate is two directories deep");
     let mut bugs = bugs(&here.join("bugs"))?;
     let program = Program { path: build(root, &bugs)? };
     let Grounds { campaigns, mut past } = program.grounds()?;
@@ -77,9 +77,7 @@ fn measure(options: Options) -> Result<(), String> {
     let planted = on_all_cores(&bugs, |bug| bench.planted(bug, &baseline));
     let past = on_all_cores(&past, |(number, name)| bench.past(number, name));
     let mut problems = false_alarms(&baseline);
-    for (kind, what, rows) in
-        [("planted", "planted bugs", planted), ("past", "past behaviours", past)]
-    {
+    for (kind, what, rows) in [("planted", "mutants", planted), ("past", "historical bugs", past)] {
         let file = here.join(format!("results/{kind}.md"));
         let report = section(&rows, what);
         println!("{report}");
@@ -102,7 +100,7 @@ fn false_alarms(baseline: &Baseline) -> Vec<String> {
     let red = baseline.iter().filter_map(|(seed, run)| Some((seed, run.find.as_ref()?)));
     red.map(|(seed, find)| {
         format!(
-            "red without a bug: retrial hunt {} --seeds {}: {}",
+            "fails without a mutant: retrial hunt {} --seeds {}: {}",
             seed.ground, seed.number, find.what
         )
     })
@@ -129,7 +127,7 @@ impl Bench {
         }
         let trials = self.options.trials;
         let baseline = baseline(&self.program, campaigns, trials, |done| {
-            eprintln!("without a bug: {done} of {trials} trials");
+            eprintln!("baseline: {done} of {trials} trials");
         });
         let text = serde_json::json!([key, baseline]).to_string();
         let written = fs::create_dir_all(&self.out).and_then(|()| fs::write(&file, text));
@@ -163,7 +161,7 @@ impl Bench {
         let bug = bug.map(|bug| bug.name.as_str());
         let switch = bug.map(|bug| format!("RETRIAL_PLANTED={bug} ")).unwrap_or_default();
         let mut told =
-            format!("{name}: {} finds in {} trials{story}", search.hits.len(), search.trials);
+            format!("{name}: {} findings in {} trials{story}", search.hits.len(), search.trials);
         for hit in &search.hits {
             let program = "target/planted/target/debug/retrial";
             told.push_str(&format!(

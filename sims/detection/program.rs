@@ -75,7 +75,7 @@ impl Program {
         let output = output.map_err(|error| format!("{}: {error}", self.path.display()))?;
         let text = String::from_utf8_lossy(&output.stdout);
         let [campaigns, _, past] = text.split("\n\n").collect::<Vec<_>>()[..] else {
-            return Err(format!("`hunt --list` has no three parts:\n{text}"));
+            return Err(format!("`hunt --list` does not have three parts:\n{text}"));
         };
         let campaigns = rows(campaigns).map(|(name, _)| name).collect();
         Ok(Grounds { campaigns, past: rows(past).collect() })

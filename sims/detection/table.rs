@@ -61,18 +61,18 @@ impl Row {
         let Some(row) = kept.lines().find(|line| line.starts_with(&format!("| {} |", self.name)))
         else {
             return Some(format!(
-                "{} has no kept result: run the benchmark with --keep",
+                "{} has no saved result: run the benchmark with --keep",
                 self.name
             ));
         };
         if self.telling() == Some(Telling::Wrong) && !row.contains("**") {
-            return Some(format!("{} has a wrong cause, and had the right one", self.name));
+            return Some(format!("{} is now diagnosed with a wrong cause", self.name));
         }
         let cell = row.split('|').nth(4)?;
         let was: u64 = cell.trim().trim_start_matches("about ").parse().ok()?;
         let now = self.trials_for_each_find();
         (now > HARDER * was.max(FEW_TRIALS))
-            .then(|| format!("{} takes {now} trials for each find, and took {was}", self.name))
+            .then(|| format!("{} takes {now} trials per finding, up from {was}", self.name))
     }
 }
 
@@ -117,7 +117,7 @@ fn totals(rows: &[Row], what: &str) -> String {
     let told = |telling| rows.iter().filter(|row| row.telling() == Some(telling)).count();
     let mut text = format!(
         "Of {} {what} {} were found, at a median of {:.0} trials and {:.0} CPU-seconds. \
-         The first find tells {} rightly, {} without a cause, and {} with a wrong one.",
+         The first finding has the right cause for {}, no cause for {}, and a wrong one for {}.",
         rows.len(),
         firsts.len(),
         median(firsts.iter().map(|hit| hit.trials as f64)),
@@ -129,7 +129,7 @@ fn totals(rows: &[Row], what: &str) -> String {
     let shrunk: Vec<(u64, f64)> = rows.iter().filter_map(|row| row.shrunk).collect();
     if !shrunk.is_empty() {
         text.push_str(&format!(
-            " Shrinking leaves a median of {:.0} steps, and takes one of {:.0} CPU-seconds.",
+            " Shrinking leaves a median of {:.0} steps, and takes a median of {:.0} CPU-seconds.",
             median(shrunk.iter().map(|(steps, _)| *steps as f64)),
             median(shrunk.iter().map(|(_, seconds)| *seconds)),
         ));

@@ -66,7 +66,7 @@ fn a_bug_that_takes_several_times_the_trials_fails() {
     assert!(row(1_600, 3).has_become_harder(&kept).is_some());
     assert!(row(2_000, 0).has_become_harder(&kept).is_some());
     assert_eq!(row(2_000, 0).has_become_harder(&row(2_000, 0).to_string()), None);
-    assert!(row(300, 3).has_become_harder("").unwrap().contains("no kept result"));
+    assert!(row(300, 3).has_become_harder("").unwrap().contains("no saved result"));
     let right = Row { causes: Some(vec!["resent".into()]), ..row(300, 3) };
     assert!(row(300, 3).has_become_harder(&right.to_string()).unwrap().contains("wrong cause"));
 }

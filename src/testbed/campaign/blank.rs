@@ -50,5 +50,5 @@ pub(super) fn topic(partitions: u32, replication_factor: u32) -> TopicPlan {
 
 /// Sets a key of `[historical-bugs]`.
 pub(super) fn set(plan: &mut Plan, key: &str, value: &str) {
-    plan.historical_bugs.set(key, value).expect("the list knows it");
+    plan.historical_bugs.set(key, value).expect("a known historical bug");
 }

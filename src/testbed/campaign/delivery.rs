@@ -100,7 +100,7 @@ fn assemble(
         topics: topics.into_iter().enumerate().map(|(i, topic)| (topic_name(i), topic)).collect(),
         producers: named_producers(producers),
         groups: named_groups(groups),
-        ..blank("a drawn plan", cluster, LOAD_MS, LATENCY_MS)
+        ..blank("a generated plan", cluster, LOAD_MS, LATENCY_MS)
     };
     plan.expectations = claims(&plan, &[]);
     plan

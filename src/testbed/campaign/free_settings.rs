@@ -76,7 +76,7 @@ pub(super) const SECTIONS: &[Section] = &[
         side: Side::Broker,
         fits: |plan, _| has_true_clocks(plan),
         rows: &[
-            // A member may wait for five minutes for a coordinator that has lost its power.
+            // A member may wait for five minutes for a coordinator that has lost power.
             "offsets.retention.minutes=6 offsets.retention.check.interval.ms=1000",
             "log.message.timestamp.after.max.ms=0",
             "log.message.timestamp.before.max.ms=600000",
@@ -204,7 +204,7 @@ const CONNECTIONS: &[&str] = &[
 
 const IDLE: &[&str] = &[
     "connections.max.idle.ms=3000|10000",
-    // A connection whose peer has lost its power counts until it is idle.
+    // A connection whose peer has lost power counts until it is idle.
     "max.connections.per.ip=20 max.connections.per.ip.overrides=producer1:2 connections.max.idle.ms=10000",
 ];
 

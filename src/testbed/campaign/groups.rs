@@ -268,7 +268,12 @@ fn assemble(group: GroupPlan, partitions: u32) -> Plan {
         topics: [(topic_name(0), topic(partitions, 3))].into(),
         producers: named_producers(vec![producer]),
         groups: [(GROUP.to_owned(), group)].into(),
-        ..blank("a drawn group", cluster(3, Controllers::usual(3), settings), LOAD_MS, LATENCY_MS)
+        ..blank(
+            "a generated group",
+            cluster(3, Controllers::usual(3), settings),
+            LOAD_MS,
+            LATENCY_MS,
+        )
     }
 }
 

@@ -167,7 +167,7 @@ fn plan(load_ms: u64, replicas: u32, claims: &[Guarantee]) -> Plan {
         producers: named_producers(vec![producer]),
         groups: named_groups(vec![group]),
         expectations: claims.iter().map(|guarantee| holds(*guarantee, GROUP)).collect(),
-        ..blank("a drawn plan", cluster(1, Controllers::Dedicated(1), settings), load_ms, 4)
+        ..blank("a generated plan", cluster(1, Controllers::Dedicated(1), settings), load_ms, 4)
     }
 }
 

@@ -59,7 +59,7 @@ const RESTART_AFTER: Option<Span> = Some(Span::from_millis(1_000));
 struct Kinds {
     /// Crashes of brokers. The controller treats them like a power loss, so a plan has one of the two.
     crashes: bool,
-    /// One broker loses its power, perhaps several times.
+    /// One broker loses power, perhaps several times.
     power: bool,
     pauses: bool,
     network: bool,
@@ -177,7 +177,7 @@ fn assemble(
         topics: [(topic_name(0), topic(orders, 3)), (topic_name(1), topic(payments, 3))].into(),
         producers: [(PRODUCER.to_owned(), producer)].into(),
         groups: [(PIPELINE.to_owned(), pipeline), (SINK.to_owned(), sink)].into(),
-        ..blank("a drawn pipeline", cluster, LOAD_MS, LATENCY_MS)
+        ..blank("a generated pipeline", cluster, LOAD_MS, LATENCY_MS)
     };
     set(&mut plan, "transaction-version", version);
     // Kafka's default may leave a gap in a new partition (entry 28).

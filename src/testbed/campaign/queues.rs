@@ -108,6 +108,6 @@ fn assemble(partitions: u32, producers: Vec<ProducerPlan>, group: GroupPlan) -> 
         producers: named_producers(producers),
         expectations: groups.keys().flat_map(|name| claims.map(|it| holds(it, name))).collect(),
         groups,
-        ..blank("a drawn plan", cluster(3, Controllers::usual(3), config), LOAD_MS, 4)
+        ..blank("a generated plan", cluster(3, Controllers::usual(3), config), LOAD_MS, 4)
     }
 }

@@ -4,7 +4,7 @@
 //! Machines crash, lose power, pause for longer than their sessions, lose links, have slow or full disks, or shut down
 //! gracefully. Operators move partitions, request elections, add partitions and delete a topic, all under load.
 //!
-//! The fault model is that of eligible leader replicas (KIP-966). One machine of a plan may lose its power repeatedly.
+//! The fault model is that of eligible leader replicas (KIP-966). One machine of a plan may lose power repeatedly.
 //! Alternatively, one broker that is not a voter may return from a clean shutdown with an empty disk. In such plans two
 //! replicas must have a record before it is acknowledged. No machine crashes, and no disk is full, because a broker
 //! halts when it cannot write.
@@ -173,7 +173,7 @@ fn assemble(shape: &Shape, producers: Vec<ProducerPlan>, group: GroupPlan) -> Pl
         topics: topics.into_iter().collect(),
         producers: named_producers(producers),
         groups: named_groups(vec![group]),
-        ..blank("a drawn cluster", cluster, LOAD_MS, LATENCY_MS)
+        ..blank("a generated cluster", cluster, LOAD_MS, LATENCY_MS)
     };
     set(&mut plan, "first-sequence-on-empty-state", "zero");
     plan.expectations = claims(&plan, &[DOOMED]);

@@ -310,7 +310,7 @@ fn assemble(setting: Setting, config: ConfigMap, placement: Vec<String>, latency
     let orders = TopicPlan { replicas: Some(vec![placement]), ..topic(1, 3) };
     Plan {
         topics: [(topic_name(0), orders)].into_iter().collect(),
-        ..blank("a drawn plan", cluster, setting.load_ms() + 1_000, latency)
+        ..blank("a generated plan", cluster, setting.load_ms() + 1_000, latency)
     }
 }
 

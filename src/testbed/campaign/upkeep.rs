@@ -132,7 +132,7 @@ fn assemble(
         topics: planned.collect(),
         producers: named_producers(producers.collect()),
         groups: named_groups(groups.collect()),
-        ..blank("a drawn plan", cluster, LOAD_MS, LATENCY_MS)
+        ..blank("a generated plan", cluster, LOAD_MS, LATENCY_MS)
     }
 }
 

@@ -155,8 +155,10 @@ impl Moment<'_> {
     /// Returns what the controller last decided for a partition, or its leader's high watermark.
     fn of_partition(&self, fact: FactKind, id: &TopicPartition) -> Result<i64, String> {
         let partition = self.model.incarnations.at(id, self.at);
-        let elected =
-            partition.leaders.at(self.at).ok_or(format!("the controller said nothing of {id}"))?;
+        let elected = partition
+            .leaders
+            .at(self.at)
+            .ok_or(format!("the controller reported nothing about {id}"))?;
         let leader = elected.leader.as_ref();
         Ok(match fact {
             FactKind::Leader => leader.and_then(|it| node_id(it)).map_or(-1, |id| i64::from(id.0)),
@@ -201,7 +203,7 @@ impl Moment<'_> {
                     .into_iter()
                     .flat_map(|it| &it.members);
                 let place = planned.position(|member| member == owner);
-                place.ok_or(format!("{owner} owns {partition}, and is no member of the plan"))?
+                place.ok_or(format!("{owner} owns {partition}, and is not a member in the plan"))?
                     as i64
                     + 1
             }

@@ -47,7 +47,7 @@ pub(crate) const HIDDEN_BY_KILL: &str =
 
 /// The caveat of `writes-accepted` for a real program under faults.
 pub(crate) const HIDDEN_IN_CLIENT: &str =
-    "records that the client library drops before it sends them do not show";
+    "records that the client library drops before sending them cannot be observed";
 
 impl Verdict {
     /// Returns `holds: 12 records checked under 1 broker crash`, `violated: orders-0@2..4 (retry-duplicate)` or
@@ -113,11 +113,11 @@ pub(crate) fn subject_matter(guarantee: Guarantee) -> (&'static str, &'static st
         }
         AckedRecordsSurvive | AcknowledgedIsFinal => ("record", "no record was acknowledged"),
         NoCommitPassesUnprocessed => ("commit", "nothing was committed"),
-        PositionsFollowCommits => ("offset", "the group took up no position and committed nothing"),
-        OffsetsAgree => ("offset", "no offset was shown to anybody"),
+        PositionsFollowCommits => ("offset", "the group set no position and committed nothing"),
+        OffsetsAgree => ("offset", "no client saw an offset"),
         OneOwner => ("assignment", "no partition was assigned"),
         ZombiesCannotCommit => ("commit", "no member tried to commit"),
-        OnlyMovedPartitionsStop => ("handover", "no member gave up a partition"),
+        OnlyMovedPartitionsStop => ("ownership change", "no member revoked a partition"),
         StaticMembersKeepPartitions => ("restart", "no static member restarted"),
         LagDrains => ("partition", "the logs were not read back"),
         GroupSettles => ("group", "the group was never formed"),
@@ -129,8 +129,8 @@ pub(crate) fn subject_matter(guarantee: Guarantee) -> (&'static str, &'static st
         LastStableOffsetAdvances => ("partition", "no log holds a transaction"),
         NoReadCycle => ("transaction pair", "no transaction got a record of another"),
         NoWriteCycle => ("transaction pair", "no two transactions wrote to one partition"),
-        ReplicasAgree => ("state", "no follower showed a record as committed"),
-        QuorumAgrees => ("state", "no controller led"),
+        ReplicasAgree => ("state", "no follower exposed a record as committed"),
+        QuorumAgrees => ("state", "no controller was elected"),
         ClusterHeals => ("partition", "no partition has replicas"),
         ProtocolConformance => ("operation", "nothing was written or read"),
     }
@@ -164,18 +164,18 @@ pub(crate) fn unknown(
         Unknown::NotApplicable
             if matches!(guarantee, Guarantee::OneLockHolder | Guarantee::AcknowledgedIsFinal) =>
         {
-            format!("{of} is no share group")
+            format!("{of} is not a share group")
         }
         Unknown::NotApplicable => {
             format!("{of} is a share group, which has no positions, commits or owners")
         }
-        Unknown::NoEffect => "the application leaves no effect".to_owned(),
+        Unknown::NoEffect => "the application has no observable effect".to_owned(),
         Unknown::NoGroup => format!("{of} reads without a group, so it commits nothing"),
         Unknown::RebalanceNotShown => {
-            "a member is outside, and Apache Kafka shows no rebalance".to_owned()
+            "a member is outside the group, and Apache Kafka does not show whether it is rebalancing".to_owned()
         }
         Unknown::NoEnd(NoEnd::Limit(what)) => {
-            format!("the trial did not come to its end: {what}. Raise `run.limit`")
+            format!("the trial did not finish: {what}. Raise `run.limit`")
         }
         Unknown::NoEnd(NoEnd::Crashed) => "the trial crashed".to_owned(),
         Unknown::NoEnd(NoEnd::NotReadBack) => "the logs were not read back".to_owned(),
@@ -202,7 +202,7 @@ pub(crate) fn said_hidden(group: &str, hidden: HiddenWork<'_>) -> String {
     match hidden {
         HiddenWork::NoEffect => {
             format!(
-                "the program of {group} does not show its work. Say with `effect` how to see it"
+                "the program of {group} does not show its work. Set `effect` to describe how to observe it"
             )
         }
         HiddenWork::Uncertain(event) => match event.kind.program() {

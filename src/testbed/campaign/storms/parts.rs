@@ -84,7 +84,7 @@ pub(super) fn hurry(plan: &mut Plan, rng: &mut TestRng) {
 /// Returns three brokers with a dedicated controller, and one topic.
 pub(super) fn plain() -> Plan {
     let settings = config(&[("group.initial.rebalance.delay.ms", "100")]);
-    let mut plan = blank("a storm", cluster(3, Controllers::Dedicated(1), settings), LOAD_MS, 4);
+    let mut plan = blank("a stress plan", cluster(3, Controllers::Dedicated(1), settings), LOAD_MS, 4);
     plan.topics.insert(topic_name(0), topic(1, 3));
     plan
 }

@@ -77,7 +77,7 @@ const AGAIN: &str = "
     - billing/2 started orders-0 at the committed offset, 1
     - ...
 
-    # kafkajs hands the handler its whole batch again, because it failed on one record
+    # kafkajs redelivers the whole batch, because the handler failed on one record
     billing/1 starts 0 reset-to-earliest
     billing/1 polls 0..1
     billing/1 processes 0
@@ -124,7 +124,7 @@ const AGAIN: &str = "
     * billing/1 leaves closed =>
     = reprocessed-after-rebalance billing processed-at-most-once 0@0
 
-    # a member that is too slow gives up its partitions first, and is closed later
+    # a member that is too slow revokes its partitions first, and is closed later
     billing/1 starts 0 reset-to-earliest
     billing/1 polls 0
     billing/1 processes 0
@@ -140,7 +140,7 @@ const AGAIN: &str = "
     - billing/1 left the group: max.poll.interval.ms passed
     - ...
 
-    # a program calls a service again, because the answer to its first call was lost
+    # a program calls a service again, because the response to its first call was lost
     billing/1 starts 0 reset-to-earliest
     billing/1 polls 0
     billing/1 processes 0
@@ -212,7 +212,7 @@ const AGAIN: &str = "
     = unflushed-power-loss billing processed-at-most-once 0@0
     = unflushed-power-loss billing positions-follow-commits 0@1
 
-    # a request of a dead process is appended behind a record of the next one
+    # a request of a dead process is appended after a record of the next one
     shop doubts shop#0
     shop crashes
     shop acks 0=shop#1
@@ -304,7 +304,7 @@ const BEHIND: &str = "
     - orders-0 ends at 1
     = could-not-start billing group-settles
 
-    # a reset passed over what the group has not committed, and there is nothing new
+    # a reset skipped what the group has not committed, and there is nothing new
     shop acks 0..3
     billing/1 starts 0 reset-to-earliest
     billing/1 polls 0
@@ -339,7 +339,7 @@ const REFUSED: &str = "
     = paused shop writes-accepted
     - shop#0 was sent
     - shop was paused
-    - shop gave up with TimeoutException
+    - shop abandoned the send with TimeoutException
     The record joined a batch that was sent before the pause.
     * shop sends shop#0; shop pauses => shop pauses
     * shop resumes => shop resumes; shop sends shop#0
@@ -353,7 +353,7 @@ const REFUSED: &str = "
     = no-leader shop writes-accepted
     - shop#0 was sent
     - network partition shop -> b1
-    - shop gave up with TimeoutException
+    - shop abandoned the send with TimeoutException
 
     # the only broker stopped because its disk was full, and its clients forgot the topic's partitions
     c makes b1
@@ -366,7 +366,7 @@ const REFUSED: &str = "
     = disk-failed shop writes-accepted
     - the disk of b1 failed: no space left
     - shop#0 was sent
-    - shop gave up with TimeoutException
+    - shop abandoned the send with TimeoutException
     Another broker has the partition.
     * c elects nobody => c elects b2
     = no-leader shop writes-accepted
@@ -375,7 +375,7 @@ const REFUSED: &str = "
     = no-leader shop writes-accepted
     - b1 crashed
     - shop#0 was sent
-    - shop gave up with TimeoutException
+    - shop abandoned the send with TimeoutException
 
     # a program is there before its topic
     shop sends shop#0
@@ -385,19 +385,19 @@ const REFUSED: &str = "
     = no-leader shop writes-accepted
     - shop#0 was sent
     - topic orders did not exist yet
-    - shop gave up with TimeoutException
+    - shop abandoned the send with TimeoutException
 
     # a program that could not start has nothing to show
     shop cannot-initialise till-1 TimeoutException
     shop crashes
     log orders-0@
     = could-not-start shop writes-accepted
-    ! shop could not start to send: TimeoutException
+    ! shop could not start sending: TimeoutException
     - initTransactions() of shop failed with TimeoutException
     * shop crashes => shop crashes; shop initialises till-1; shop opens; shop acks 0; shop ends commit
     = holds shop writes-accepted
 
-    # a delayed request ended the transaction, and its next record is refused
+    # a delayed request ended the transaction, and its next record is rejected
     shop initialises till-1
     shop opens
     shop sends shop#0
@@ -408,7 +408,7 @@ const REFUSED: &str = "
     ";
 
 const LOST: &str = "
-    # a member dies with a record in its hand, and the next one begins at the end of the log
+    # a member dies with an unfinished record, and the next one begins at the end of the log
     shop acks 0
     billing/1 starts 0 reset-to-latest
     billing/1 polls 0
@@ -425,7 +425,7 @@ const LOST: &str = "
     * billing/1 begins 0 => billing/1 fails-on 0; billing/1 begins 1
     = skipped-after-error billing processed-at-least-once 0@0
 
-    # records whose only disk was wiped are gone, although nobody can lead the partition any more
+    # records whose only disk was wiped are gone, although no replica can lead the partition
     acks-1
     c makes b1
     shop acks 0..1
@@ -442,7 +442,7 @@ const LOST: &str = "
     * b1 suffers wiped-disk => b1 suffers wiped-disk; b2 suffers wiped-disk
     = wiped-disk shop acked-records-survive 0@0 0@1
 
-    # a member commits where it was in a topic that was deleted, and passes over records of the new one
+    # a member commits where it was in a topic that was deleted, and skips records of the new one
     c makes b1
     shop acks 0..1
     billing/1 starts 0 reset-to-earliest
@@ -458,7 +458,7 @@ const LOST: &str = "
     log 0=till#0 1=till#1 2=till#2
     = topic-deleted billing processed-at-least-once no-skip 0@0 0@1
 
-    # an acknowledgement comes when the topic is deleted and made again
+    # an acknowledgement arrives after the topic was recreated
     c makes b1
     shop sends shop#0
     b1 appends 0

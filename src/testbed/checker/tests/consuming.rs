@@ -55,7 +55,7 @@ const STORIES: &str = "
     * billing/1 processes 0 =>
     = unknown billing processed-at-least-once
 
-    # a program that does not show its work can be judged by its commits only
+    # a program that does not show its work can be checked by its commits only
     hides-its-work
     shop acks 0..1
     billing/1 starts 0 reset-to-earliest
@@ -69,7 +69,7 @@ const STORIES: &str = "
     * b1 accepts billing/1 orders-0@2 => b1 admits m-1 billing/1
     * left committed 2 =>
     = not-committed billing lag-drains 0@0
-    - billing/1 had received it all
+    - billing/1 had received all records
     - orders-0 ends at 2
     It reads without a group.
     * b1 accepts billing/1 orders-0@2 =>
@@ -119,7 +119,7 @@ const STORIES: &str = "
     log 0..2
     = damaged-log billing processed-at-least-once 0@1 0@2
     = damaged-log billing lag-drains 0@1
-    - billing/1 could not read on: corrupt batch at offset 1 of orders-0
+    - billing/1 could not continue reading: corrupt batch at offset 1 of orders-0
     - ...
     * billing/1 errs CorruptRecordException corrupt batch at offset 1 of orders-0 =>
     = unexplained billing processed-at-least-once 0@1 0@2
@@ -161,7 +161,7 @@ const STORIES: &str = "
     - ...
     - billing/1 stopped its heartbeats and stayed in the group: max.poll.interval.ms passed
 
-    # a group that began at the end owes the records that were there before
+    # a group that began at the end must process the records that were there before
     shop acks 0..2
     billing/1 joins 1 orders-0
     billing/1 starts 2 reset-to-latest
@@ -172,7 +172,7 @@ const STORIES: &str = "
     = reset-to-latest billing processed-at-least-once no-skip 0@0 0@1
     = holds billing no-commit-passes-unprocessed
 
-    # work given to a thread is lost behind a commit
+    # work given to a thread is lost after its offset was committed
     shop acks 0..2
     billing/1 starts 0 reset-to-earliest
     billing/1 polls 0..2
@@ -224,7 +224,7 @@ const STORIES: &str = "
     log 0..2
     = committed-before-processing billing processed-at-least-once 0@1 0@2
 
-    # a commit ahead is a breach even if all went well afterwards
+    # a commit ahead is a violation even if all went well afterwards
     shop acks 0..2
     billing/1 starts 0 reset-to-earliest
     billing/1 polls 0..2
@@ -265,7 +265,7 @@ const STORIES: &str = "
     = unknown billing effect-at-least-once no-commit-passes-unprocessed monotonic-polls no-skip topic-order
     = unknown billing one-owner
 
-    # an unacked record is owed to no group
+    # no group has to process an unacked record
     shop acks 0
     shop doubts shop#1
     billing/1 starts 0 reset-to-earliest

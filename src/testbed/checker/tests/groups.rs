@@ -61,7 +61,7 @@ const STORIES: &str = "
     = two-owners billing one-owner
     ! billing/1 and billing/2 both own orders-0
 
-    # a cooperative member gives a partition up before another one gets it
+    # a cooperative member revokes a partition before another one gets it
     billing/1 joins 3 orders-0 orders-1
     b1 generation 4 billing/1=orders-0 billing/2=
     billing/1 gives-up orders-1
@@ -86,7 +86,7 @@ const STORIES: &str = "
     log 0..4 orders-1@
     = not-committed billing lag-drains 0@2
     ! billing committed up to 2 of orders-0, which ends at 5
-    - billing/1 had processed it all
+    - billing/1 had processed all records
     - orders-0 ends at 5
     * commits 2 => commits 5
     = holds billing lag-drains

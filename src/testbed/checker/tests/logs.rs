@@ -21,20 +21,20 @@ const SURVIVAL: &str = "
     * log 0..3 => log orders-0@
     = unknown shop acked-records-survive
 
-    # damaged bytes take a record, and a recovery cuts off those behind it
+    # corruption destroys a record, and a recovery truncates those after it
     shop acks 0..2
     b1 damages 1
     log 0 2
     = damaged-log shop acked-records-survive 0@1
     - shop#1 was acked at orders-0@1
-    - bytes of orders-0@1 were damaged on the disk of b1
+    - bytes of orders-0@1 were corrupted on the disk of b1
     - orders-0 holds nothing at 1
     * log 0 2 => b1 recovers 1; log 0
     = damaged-log shop acked-records-survive 0@1 0@2
     * log 0 2 => b2 recovers 1; log 0
     = unexplained shop acked-records-survive 0@1 0@2
 
-    # a power loss without a flush takes acked records
+    # a power loss without a flush loses acked records
     shop acks 0..4
     b1 loses-power
     b1 recovers 2
@@ -53,7 +53,7 @@ const SURVIVAL: &str = "
     b1 recovers 1
     log 0
     = lying-disk shop acked-records-survive 0@1 0@2
-    - b1's disk began to say it had synced when it had not
+    - b1's disk began to acknowledge syncs without performing them
     - ...
 
     # an acked record gone after no more than a crash is unexplained
@@ -70,14 +70,14 @@ const SURVIVAL: &str = "
     log 0
     = unexplained shop acked-records-survive 0@1
 
-    # a retry that is not recognised doubles the record
+    # a retry that is not recognised duplicates the record
     shop sends shop#0 shop#1
     shop retries orders-0
     shop hears-of 0=shop#0 1=shop#1
     log 0=shop#0 1=shop#1 2=shop#0 3=shop#1
     = retry-duplicate orders no-duplicate-append 0@2 0@3
     - shop#0 was sent, once
-    - shop sent its batch again after NetworkException
+    - shop retried its batch after NetworkException
     - the log holds it at orders-0@0 and orders-0@2
     = holds orders partition-order
 
@@ -103,7 +103,7 @@ const ORDER: &str = "
     log 0..1
     = retry-reorder orders partition-order 0@1
     - ...
-    - shop sent a batch again
+    - shop retried a batch
     - ...
     = retry-reorder shop partition-order 0@1
     = unknown till partition-order
@@ -124,7 +124,7 @@ const ORDER: &str = "
     * log 0=shop#0:red 1=shop#1:blue orders-1@0=shop#2:red => log 0..2
     = unknown orders key-order
 
-    # records of different keys owe each other no order
+    # records of different keys may be in any order
     shop sends shop#0 shop#1 shop#2
     shop retries orders-0
     log 0=shop#1:blue 1=shop#0:red 2=shop#2:red
@@ -133,7 +133,7 @@ const ORDER: &str = "
     * 1=shop#0:red 2=shop#2:red => 1=shop#2:red 2=shop#0:red
     = retry-reorder orders key-order 0@2
 
-    # Kafka does not promise an order across partitions
+    # Kafka does not guarantee an order across partitions
     shop sends shop#0 shop#1 shop#2
     shop hears-of 0=shop#0 orders-1@0=shop#1 1=shop#2
     billing/1 polls 0..1
@@ -145,7 +145,7 @@ const ORDER: &str = "
     * billing/1 polls orders-1@0 => billing/1 polls orders-1@0 1
     = holds billing topic-order
 
-    # a record that the program sends again stands behind later ones
+    # a record that the program sends again follows later ones
     shop sends shop#0 shop#1
     shop gives-up-on shop#0
     shop hears-of 0=shop#1
@@ -153,7 +153,7 @@ const ORDER: &str = "
     billing/1 polls 0..1
     log 0=shop#1:red 1=shop#0.2:red
     = resent orders key-order partition-order 0@1
-    ! shop#0 was sent before shop#1 and stands behind it in orders-0
+    ! shop#0 was sent before shop#1 but follows it in orders-0
     - shop#0 was sent
     - shop#1 was sent
     - shop#0.2 was sent
@@ -177,18 +177,18 @@ const ORDER: &str = "
     = sequence-gap orders partition-order 0@0
     - shop#0 was sent before shop#1
     - shop#1 was acked at orders-0@0
-    - shop#0 was given up, and is in no log
+    - shop#0 failed, and is in no log
     = sequence-gap shop partition-order 0@0
     = unknown till partition-order
 
-    # a record given up before a later one was acked is no gap
+    # a send that failed before a later one was acked is not a gap
     shop sends shop#0 shop#1
     shop gives-up-on shop#0
     shop hears-of 0=shop#1
     log 0=shop#1
     = holds orders partition-order
 
-    # a record sent after a later one is no gap
+    # a record sent after a later one is not a gap
     shop sends shop#1
     shop hears-of 0=shop#1
     shop doubts shop#0

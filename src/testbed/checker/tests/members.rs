@@ -6,7 +6,7 @@ use super::judge_stories;
 fn a_member_that_was_removed_gives_its_partitions_up() {
     judge_stories(
         "
-        # a member learns that it is none, and joins again
+        # a member learns of its removal, and rejoins
         shop acks 0
         billing/1 joins 1 orders-0
         billing/1 leaves poll-timeout
@@ -89,7 +89,7 @@ fn an_offset_does_not_outlive_its_topic() {
 fn a_member_that_has_a_partition_gets_its_records() {
     judge_stories(
         "
-        # the trial stands still
+        # the trial stalls
         shop acks 0..1
         billing/1 boots
         billing/1 joins 1 orders-0
@@ -217,7 +217,7 @@ fn the_offsets_of_a_transaction_are_left_unless_it_is_aborted() {
         * left committed 5 => log 0..4; left committed 5
         = wrong-committed-offset orders offsets-agree 0@1
 
-        # a member starts at the offset of a transaction that its program has asked to commit
+        # a member starts at the offset of a transaction that its program has requested to commit
         billing/1 initialises till
         b1 accepts billing/1 orders-0@1
         billing/1 opens

@@ -124,7 +124,7 @@ fn what_nothing_else_explains_is_told_as_the_mistake_of_its_component() {
         * b1 expires 1 => b1 expires 2
         = deleted-early shop acked-records-survive 0@1
 
-        # a member starts behind what the group has committed
+        # a member starts past the group's committed offset
         shop acks 0..1
         billing/1 joins 1 orders-0
         billing/1 starts 0 committed
@@ -149,7 +149,7 @@ fn what_nothing_else_explains_is_told_as_the_mistake_of_its_component() {
         * billing/1 crashes => billing/1 crashes; billing/2 crashes
         = no-member billing lag-drains 0@0
 
-        # a topic is made again, and a member begins it at a commit for the old one
+        # a topic is recreated, and a member begins it at a commit for the old one
         c makes b1
         c deletes orders
         c makes b1
@@ -162,7 +162,7 @@ fn what_nothing_else_explains_is_told_as_the_mistake_of_its_component() {
         * c deletes orders; c makes b1 =>
         = unexplained billing lag-drains 0@2
 
-        # a trial stands still, and a partition has refused a marker
+        # a trial stalls, and a partition has rejected a marker
         shop initialises till
         shop acks 0
         b1 lacks-marker till orders-0 InvalidProducerEpochException
@@ -172,7 +172,7 @@ fn what_nothing_else_explains_is_told_as_the_mistake_of_its_component() {
         * still => b1 gets-marker till orders-0; still
         = holds cluster protocol-conformance
 
-        # a member passes max.poll.interval.ms once
+        # a member exceeds max.poll.interval.ms once
         shop acks 0
         billing/1 boots
         billing/1 joins 1 orders-0
@@ -292,7 +292,7 @@ fn a_transaction_takes_nothing_after_its_end() {
         * shop tries-to commit => shop ends commit
         = wrong-outcome cluster protocol-conformance 0@0
 
-        # a batch comes behind the marker
+        # a batch arrives after the marker
         shop initialises till
         shop opens
         shop doubts shop#1
@@ -479,7 +479,7 @@ fn a_producer_sends_again_when_the_cluster_has_healed() {
 fn the_controller_takes_no_outdated_isr() {
     judge_stories(
         "
-        # a leader asks in partition epoch 3
+        # a leader requests an ISR change in partition epoch 3
         shop acks 0
         b1 asks-without b2 3
         b1 confirms b1,b3 4

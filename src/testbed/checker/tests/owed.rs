@@ -27,7 +27,7 @@ const STORIES: &str = "
     * billing/1 polls 0..1; billing/1 processes 0..1 => billing/1 polls 0..3; billing/1 processes 0..3
     = holds billing processed-at-least-once
 
-    # a group that begins after a deletion is owed the records that are left
+    # a group that begins after a deletion must process the records that are left
     c makes b1
     shop acks 0..5
     b1 expires 4
@@ -61,7 +61,7 @@ const STORIES: &str = "
     * 4:commit => 4:abort
     = violated shop transactions-atomic acked-records-survive
 
-    # who knows a key is owed its tombstone, and compaction may remove that after a minute
+    # a group that has seen a key must process its tombstone, and compaction may remove that after a minute
     compacts-orders
     c makes b1
     billing/1 joins 1 orders-0
@@ -85,7 +85,7 @@ const STORIES: &str = "
     * wait 60000 => wait 1000
     = removed-by-compaction eraser acked-records-survive 0@2
 
-    # what was deleted before a group began is told beside the verdict
+    # what was deleted before a group began is reported with the verdict
     c makes b1
     shop acks 0..5
     b1 expires 6
@@ -102,7 +102,7 @@ const STORIES: &str = "
     = deleted-before-read billing processed-at-least-once 0@2 0@3 0@4 0@5
     - topic orders was deleted
 
-    # retention that comes before its time loses acked records
+    # retention that deletes too early loses acked records
     keeps-a-minute
     c makes b1
     shop acks 0..1
@@ -111,7 +111,7 @@ const STORIES: &str = "
     log 1 start=1
     = deleted-early orders acked-records-survive 0@0
     - shop#0 was acked at orders-0@0
-    - retention on b1 deleted it before its time
+    - retention on b1 deleted it too early
     * wait 59000 => wait 60000
     = holds orders acked-records-survive
 
@@ -126,7 +126,7 @@ const STORIES: &str = "
     log 0
     = holds orders acked-records-survive
 
-    # a topic that was made again has other records at its offsets
+    # a recreated topic has other records at its offsets
     c makes b1
     billing/1 joins 1 orders-0
     billing/1 starts 0 reset-to-earliest

@@ -88,7 +88,7 @@ const EFFECTS: &str = "
     * billing/1 processes 0 => billing/1 processes 0..1
     = retry-duplicate billing effect-at-most-once 0@1
 
-    # a transaction is aborted, and its record is done again
+    # a transaction is aborted, and its record is processed again
     is-a-program
     produces
     shop acks 0
@@ -183,7 +183,7 @@ const UNKNOWN: &str = "
     shop acks 0
     log 0
     = holds shop writes-accepted
-    ! holds: 1 send checked under 1 service crash; records that the client library drops before it sends them do not show
+    ! holds: 1 send checked under 1 service crash; records that the client library drops before sending them cannot be observed
     * log 0 => shop is-unsure drops; log 0
     = unknown shop writes-accepted
     = holds shop partition-order
@@ -234,7 +234,7 @@ const CAUSES: &str = "
     * billing/1 commits 2 => billing/1 commits 2; billing/1 fails-on 1; billing/1 crashes
     = committed-before-processing billing effect-at-least-once 0@1
 
-    # an output does not count
+    # an output is not visible
     is-a-program
     produces
     shop acks 0

@@ -12,7 +12,7 @@ fn a_rebalance_is_judged_by_what_members_give_up_get_back_and_commit() {
 }
 
 const STORIES: &str = "
-    # an eager member gives up a partition that it keeps
+    # an eager member revokes a partition that it keeps
     b1 generation 1 billing/1=orders-0 billing/1=orders-1
     billing/1 joins 1 orders-0 orders-1
     billing/1 gives-up orders-0 orders-1
@@ -21,7 +21,7 @@ const STORIES: &str = "
     billing/2 joins 2 orders-1
     = eager-rebalance billing only-moved-partitions-stop
     ! billing/1 stopped orders-0 for 2ms although it kept it
-    - billing/1 gave up its partitions
+    - billing/1 revoked its partitions
     - billing/1 got orders-0 back
     * gives-up orders-0 orders-1 => gives-up orders-0
     = unexplained billing only-moved-partitions-stop

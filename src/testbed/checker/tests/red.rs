@@ -305,7 +305,7 @@ const STORIES: &str = "
     * lock-expired => accepted
     = unexplained billing processed-at-most-once 0@0
 
-    # a record doubled by a retry has two effects whatever the sink
+    # a record duplicated by a retry has two effects whatever the sink
     shop sends shop#0
     shop retries orders-0
     shop hears-of 0=shop#0
@@ -319,7 +319,7 @@ const STORIES: &str = "
     = holds billing processed-at-most-once
     = retry-duplicate billing effect-at-most-once 0@1
     - shop#0 was sent, once
-    - shop sent its batch again after NetworkException
+    - shop retried its batch after NetworkException
     - billing/1 applied orders-0@0, which is shop#0
     - billing/1 applied orders-0@1, which is shop#0
     * shop sends shop#0 => upserts; shop sends shop#0

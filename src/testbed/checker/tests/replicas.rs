@@ -68,7 +68,7 @@ fn a_replica_knows_of_its_producers_what_its_log_says() {
         b1 cuts 5..4; b1 rebuilds 7=3~3 8=1~1 2 =>
         b1 cuts 5..4; b1 rebuilds 7=3~3 8=1~- 2 => !producers-follow-log Unexplained
         b1 cuts 5..3; b1 rebuilds 7=3~- 8=1~1 2 => !producers-follow-log Unexplained
-        # What compaction has passed over is not compared.
+        # Compacted ranges are not compared.
         b1 compacts 3; b1 rebuilds 7=3~3 =>
         # A marker that the replica has had still ends its transaction.
         b1 compacts 5; b1 rebuilds 7=3~3 8=1~1 => !producers-follow-log Unexplained
@@ -113,11 +113,11 @@ const REPLICAS: &str = "
     syncs-each-append; b2 syncs 2; b1 writes 2..3 0; b2 copies 2 0; b2 copies 3 0 => !follower-syncs Unexplained
     syncs-each-append; b2 syncs 2; b1 writes 2..3 0; b2 copies 2 0; b2 syncs 3; b2 copies 3 0 =>
 
-    # A follower may keep another record below its leader's start, because nothing tells it of that.
+    # A follower may keep another record below its leader's start, because it cannot detect that.
     b1 writes 2 0; b2 copies 2 0 =9; c shrinks b1; b1 shows 3; b2 shows 3 => !replicas-agree Unexplained
     b1 writes 2 0; b2 copies 2 0 =9; c shrinks b1; b1 shows 3; b1 expires 3; b2 shows 3 =>
 
-    # The controller takes a follower into the ISR once for each request.
+    # The controller adds a follower to the ISR once for each request.
     c shrinks b1,b2; c grows b1,b2,b3; c shrinks b1,b2; c grows b1,b2,b3 unasked => !isr-by-leader Unexplained
 
     # A reassignment waits for the added replica. A cancellation does not.
@@ -138,11 +138,11 @@ const REPLICAS: &str = "
     b1 recovers 1; b1 writes 1 0 =9
     b1 shows 2 => !committed-stays TruncatedAfterElection, !high-watermark-within-isr Unexplained
 
-    # A leader that is told late need not have the records that later ones committed.
+    # A leader that learns of its election late need not have the records that later ones committed.
     c elects b2; c elects b3; b3 leads 2@2; b3 writes 2 2; b1 copies 2 2; b2 cuts 2..2
     c shrinks b1,b3; b3 shows 3; b2 leads 1@2 =>
 
-    # With `min.insync.replicas=2`, one replica may lose its power, and nothing is lost.
+    # With `min.insync.replicas=2`, one replica may lose power, and nothing is lost.
     b2 loses-power; b2 recovers 1; b2 boots
     c elects b2; b2 leads 1@1 => !committed-stays UnflushedPowerLoss
     b3 loses-power; b2 loses-power; b2 recovers 1; b2 boots
@@ -158,14 +158,14 @@ const REPLICAS: &str = "
     b3 loses-power; b3 recovers 0; b3 boots; b3 copies 0 0; b2 loses-power; b2 recovers 1; b2 boots
     c elects b2; b2 leads 1@1 => committed-stays UnflushedPowerLoss
 
-    # Records that it fetched, cut and fetched again are no difference.
+    # Records that it fetched, truncated and fetched again are not a divergence.
     b2 recovers 1; b2 copies 1 5; b2 shows 1; b2 cuts 2..1; b2 syncs 1; b2 copies 1 0; b2 shows 2 =>
 
     # The high watermark waits for the ISR. The leader may know one that no broker has reported.
     b1 writes 2 0; b2 copies 2 0; b1 shows 3 => !high-watermark-within-isr Unexplained
     c shrinks b1,b2; b1 writes 2 0; b2 copies 2 0; b1 shows 3 =>
     b1 writes 2 0; b2 copies 2 0; b1 confirms b1,b2 1; b1 shows 3 =>
-    # The leader still counts a member that lost records with its power, because of its fetches before it stopped.
+    # The leader still counts a member that lost records in a power loss, because of its fetches before it stopped.
     b1 writes 2 0; b2 copies 2 0; b3 copies 2 0; b3 loses-power; b3 recovers 2; b3 boots; b1 shows 3 =>
 
     # A leader's high watermark does not fall, but a follower's may.
@@ -192,7 +192,7 @@ const REPLICAS: &str = "
     b3 recovers 1; trial checks => !heals Unexplained
     b3 recovers 1; b3 copies 1 0 =3; trial checks => !heals Unexplained
     b1 writes 2 0; b2 copies 2 0; b3 copies 2 0; wait 5000; trial checks => !heals Unexplained
-    # A replica that has left and returned begins with an empty log, of which no event tells.
+    # A replica that has left and returned begins with an empty log, which no event reports.
     c assigns b1,b2; c assigns b1,b2,b3; wait 5000; trial checks => !heals Unexplained
     # The last batch may still be on its way, and those before it may not.
     wait 5000; b1 writes 2 0; trial checks =>
@@ -223,7 +223,7 @@ const QUORUM: &str = "
     b1 leads M 1@0; b2 votes b1 2; b2 crashes; b2 resumes-with b1 1 => !one-vote-per-epoch Unexplained
     b1 leads M 1@0; b2 votes b1 2; b2 resumes-with b1 2; b2 resumes-with nobody 3; b2 lies; b2 resumes-with nobody 2 =>
 
-    # Power losses excuse nothing in the quorum.
+    # Power losses exempt nothing in the quorum.
     b1 leads M 1@0; b1 writes M 0..2 1; b2 copies M 0..2 1; b1 syncs M 3; b2 syncs M 3; b1 shows M 3
     b2 loses-power; b1 loses-power; b2 recovers __cluster_metadata-0@1; b2 boots
     b2 leads M 2@1 => !synced-stays Unexplained, !committed-stays UnflushedPowerLoss
@@ -327,7 +327,7 @@ fn a_follower_that_sleeps_through_epochs_is_a_stale_one() {
         "- b3 has its record at 2",
         "- b1 truncates 3 to 2",
         "- b2 showed orders-0@2 as committed",
-        "- b3 takes a record of epoch 2 at 3, behind its own",
+        "- b3 takes a record of epoch 2 at 3, after its own",
         "- b3's high watermark rises to 4",
     ];
     is_told(&breach.violation, &told);
@@ -399,7 +399,7 @@ const STORIES: &str = "
     - offset 2 is taken by another record
     - shop#2 was acked at orders-0@2
 
-    # without replicas there is nothing to judge
+    # without replicas there is nothing to check
     shop acks 0
     log 0
     = unknown orders replicas-agree
@@ -408,14 +408,14 @@ const STORIES: &str = "
     = unknown till writes-accepted
     = holds shop writes-accepted
 
-    # a refused write has its reason
+    # a rejected write has its reason
     shop acks 0
     shop sends shop#1
     shop is-refused shop#1 NotEnoughReplicasException
     log 0
     = not-enough-replicas shop writes-accepted
     - shop#1 was sent
-    - shop gave up with NotEnoughReplicasException
+    - shop abandoned the send with NotEnoughReplicasException
 
     # a write to a deleted topic cannot be accepted
     c makes b1

@@ -110,7 +110,7 @@ const PIPELINES: &str = "
     log refunds-0@0=billing/1#0 refunds-0@2=billing/1#1 end=4
     = offsets-outside-transaction billing effect-at-most-once 0@0
 
-    # an owner that starts behind an open transaction repeats it
+    # an owner that starts while a transaction is open repeats it
     produces
     shop acks 0
     billing/1 joins 1 orders-0
@@ -215,7 +215,7 @@ const PRODUCERS: &str = "
     log 0 2 end=4
     = transaction-timeout shop transactions-atomic 0@0
 
-    # a write in a transaction that lasted too long is refused
+    # a write in a transaction that lasted too long is rejected
     shop initialises till-1
     shop opens
     shop sends shop#1
@@ -225,7 +225,7 @@ const PRODUCERS: &str = "
     = transaction-timeout shop writes-accepted
     - shop#1 was sent
     - its transaction was aborted after its timeout
-    - shop gave up with an error
+    - shop abandoned the send with an error
     * b1 decides till-1 abort timeout =>
     = unexplained shop writes-accepted
 
@@ -241,7 +241,7 @@ const PRODUCERS: &str = "
     log 0 end=2
     = late-end shop transactions-atomic 0@0
 
-    # a consumer that reads uncommitted records is told so
+    # reading uncommitted records is diagnosed as such
     shop initialises till-1
     shop opens
     shop acks 0
@@ -255,7 +255,7 @@ const PRODUCERS: &str = "
     = unknown billing processed-at-least-once
     = holds billing lag-drains
 
-    # without transactions there is nothing to judge
+    # without transactions there is nothing to check
     shop acks 0
     billing/1 polls 0
     log 0

@@ -58,7 +58,7 @@ const LEFT: &str = "
     ";
 
 const REFUSED: &str = "
-    # a record that waits behind refused batches has their cause
+    # a record that is queued after rejected batches has their cause
     shop sends shop#0
     shop retries orders-0 0 NotEnoughReplicasException
     shop sends shop#1
@@ -68,8 +68,8 @@ const REFUSED: &str = "
     = not-enough-replicas shop writes-accepted
     ! shop#0 was not acknowledged: TimeoutException, and 1 more like it
     - shop#0 was sent
-    - it was sent again after NotEnoughReplicasException
-    - shop gave up with TimeoutException
+    - it was retried after NotEnoughReplicasException
+    - shop abandoned the send with TimeoutException
     * is-refused orders-0@shop#0 TimeoutException => hears-of 0=shop#0
     = no-leader shop writes-accepted
     * retries orders-0 => retries orders-1
@@ -90,8 +90,8 @@ const REFUSED: &str = "
     = not-replicated shop writes-accepted
     - shop#0 was sent
     - b1 waited for a replica in the ISR from here on
-    - it was sent again after TimeoutException
-    - shop gave up with TimeoutException
+    - it was retried after TimeoutException
+    - shop abandoned the send with TimeoutException
     * b1 writes 1 0 => shop suffers network-partition shop -> b1
     = no-leader shop writes-accepted
     * b1 writes 1 0 => b1 writes 1 0; b1 shows 2
@@ -106,7 +106,7 @@ const REFUSED: &str = "
     = not-replicated shop writes-accepted
     - shop#0 was sent
     - b1 waited for a replica in the ISR from here on
-    - shop gave up with TimeoutException
+    - shop abandoned the send with TimeoutException
     * b1 writes 0 0 => b1 writes 0 0; b2 leads 1@0
     = not-replicated shop writes-accepted
     * b1 writes 0 0 => b1 writes 0 0; b1 pauses
@@ -128,10 +128,10 @@ const REFUSED: &str = "
     b1 holds orders-0 0 7@0
     log 0
     = not-enough-replicas shop writes-accepted
-    - orders-0 did not take the marker of till-1 after NotEnoughReplicasException
+    - orders-0 rejected the marker of till-1 after NotEnoughReplicasException
     - shop#1 was sent
-    - it was sent again after ConcurrentTransactionsException
-    - shop gave up with TimeoutException
+    - it was retried after ConcurrentTransactionsException
+    - shop abandoned the send with TimeoutException
     * NotEnoughReplicasException => RecordTooLargeException
     = record-too-large shop writes-accepted
     * shop opens; shop sends => b1 gets-marker till-1 orders-0; shop opens; shop sends
@@ -141,7 +141,7 @@ const REFUSED: &str = "
     * lacks-marker till-1 => lacks-marker till-2
     = no-leader shop writes-accepted
 
-    # the reason of a refusal counts more than the retries before it
+    # the reason for a rejection takes precedence over the retries before it
     shop sends shop#0
     shop retries orders-0 0 TimeoutException
     shop is-refused orders-0@shop#0 RecordTooLargeException
@@ -163,7 +163,7 @@ const UNCOMMITTED: &str = "
     ! shop#0 is in transaction 1 of shop, which was not committed, and 1 more like it
     - transaction 1 of shop began
     - its transaction was aborted after its timeout
-    - its program asked to commit it
+    - its program requested the commit
     - commitTransaction() failed with an error
     = holds shop transactions-atomic
     * shop fails-to commit => shop crashes
@@ -178,7 +178,7 @@ const UNCOMMITTED: &str = "
     = never-sent shop writes-accepted
     ! shop#0 is in transaction 1 of shop, which was not committed, and 1 more like it
     - transaction 1 of shop began
-    - shop ended before it asked to commit it
+    - shop ended before it requested the commit
     * shop tries-to commit =>
     * shop fails-to commit => shop ends abort
     = holds shop writes-accepted
@@ -187,7 +187,7 @@ const UNCOMMITTED: &str = "
     * 7@2:abort => 7@2:abort 7@3..4 7@5:commit
     = holds shop writes-accepted partition-order
 
-    # of two programs with one transactional.id the newer one goes on
+    # of two programs with one transactional.id the newer one continues
     shop initialises till-1
     shop opens
     shop acks 0
@@ -201,7 +201,7 @@ const UNCOMMITTED: &str = "
     = fenced shop writes-accepted
     ! shop#1 was not acknowledged: ProducerFencedException, and 1 more like it
     - shop#1 was sent
-    - shop gave up with ProducerFencedException
+    - shop abandoned the send with ProducerFencedException
     - till became the producer with transactional.id till-1
     * shop sends shop#1 =>
     * shop is-refused shop#1 ProducerFencedException =>
@@ -214,7 +214,7 @@ const UNCOMMITTED: &str = "
     ";
 
 const SHARED: &str = "
-    # of two members with one group.instance.id the newer one goes on
+    # of two members with one group.instance.id the newer one continues
     shares-an-instance-id
     shop acks 0
     billing/1 joins 1 orders-0

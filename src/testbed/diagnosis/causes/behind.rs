@@ -225,7 +225,7 @@ fn not_committed(case: &Case<'_>, group: &str, partition: &TopicPartition) -> Op
         None => (&entry.processed, "processed"),
     };
     let done = *events.last()?;
-    let says = format!("{} had {verb} it all", case.history.event(done).node);
+    let says = format!("{} had {verb} all records", case.history.event(done).node);
     Some(Reason::new(Cause::NotCommitted, [Evidence::new(done, says)]))
 }
 

@@ -80,7 +80,7 @@ fn cut_short(
         why.push(Evidence::new(power, format!("{node} lost power")));
     }
     if let Some(lie) = lie {
-        let says = format!("{node}'s disk began to say it had synced when it had not");
+        let says = format!("{node}'s disk began to acknowledge syncs without performing them");
         why.push(Evidence::new(lie, says));
     }
     let damage = damage_before(case, partition, offset, Some(node)).filter(|_| power.is_none());

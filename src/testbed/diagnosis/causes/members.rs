@@ -40,7 +40,7 @@ pub(super) fn dead_member(case: &Case<'_>, group: &str) -> Option<Reason> {
         }
     }
     let died = dead.values().min_by_key(|event| event.id)?;
-    let says = format!("{} ended while it was joining, and stayed a member", died.node);
+    let says = format!("{} stopped while joining, and was never removed from the group", died.node);
     Some(Reason::new(Cause::DeadMemberKept, [Evidence::new(died.id, says)]))
 }
 

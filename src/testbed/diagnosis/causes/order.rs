@@ -24,7 +24,7 @@ pub(crate) fn why_doubled(
     let sent = case.sent(one).map(|sent| Evidence::new(sent, format!("{one} was sent, once")));
     let retry = retry.and_then(|event| match event.kind.client() {
         Some(ClientEvent::BatchRetried { error, .. }) => {
-            let says = format!("{} sent its batch again after {error}", event.node);
+            let says = format!("{} retried its batch after {error}", event.node);
             Some(Evidence::new(event.id, says))
         }
         _ => None,

@@ -133,12 +133,14 @@ pub(crate) fn why_dropped_by_program(
     });
     let writes = case.history.setup.groups[group].effect == EffectKind::Produce;
     let cause = if let Some(copy) = entry.outputs.iter().find_map(|it| case.ack_of(it)) {
-        let says = format!("{node} sent it on to {}", at(copy.partition, copy.offset));
+        let says = format!("{node} forwarded it to {}", at(copy.partition, copy.offset));
         why.push(Evidence::new(copy.event, says));
         Cause::SkippedByProgram
     } else if let Some(call) = deduplicated_call(case, group, (partition, offset), poll, commit) {
-        let says =
-            format!("{} took a call of {node} for a duplicate, by its idempotency key", call.node);
+        let says = format!(
+            "{} treated a call of {node} as a duplicate, by its idempotency key",
+            call.node
+        );
         why.push(Evidence::new(call.id, says));
         Cause::CallDeduplicated
     } else if let Some((first, stop)) = interrupted {

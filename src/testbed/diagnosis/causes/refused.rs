@@ -110,9 +110,9 @@ pub(crate) fn why_given_up(case: &Case<'_>, record: &GivenUp<'_, '_>) -> Reason 
 fn said_retry(retry: Retry<'_>, producer: &str, sent: EventId, cause: Cause) -> Option<Evidence> {
     let Retry { event, error } = retry;
     let says = match event > sent {
-        true => format!("it was sent again after {error}"),
+        true => format!("it was retried after {error}"),
         false if cause_of(error) != Some(cause) => return None,
-        false => format!("{producer} sent an earlier batch again after {error}"),
+        false => format!("{producer} retried an earlier batch after {error}"),
     };
     Some(Evidence::new(event, says))
 }
@@ -251,14 +251,14 @@ pub(crate) fn why_uncommitted(
     let node = transaction.node;
     let mut why = vec![Evidence::new(transaction.begun, format!("{} began", transaction.name()))];
     let asked = transaction.commit_asked;
-    why.extend(asked.map(|asked| Evidence::new(asked, "its program asked to commit it")));
+    why.extend(asked.map(|asked| Evidence::new(asked, "its program requested the commit")));
     let failure = failure(case, transaction);
     let outdated = why_outdated(case, node, failure.map_or(transaction.over, |(event, _)| event));
     let cause = match failure {
         None => {
             let says = match asked {
-                Some(_) => format!("{node} ended before it had an answer"),
-                None => format!("{node} ended before it asked to commit it"),
+                Some(_) => format!("{node} ended before it received a response"),
+                None => format!("{node} ended before it requested the commit"),
             };
             why.push(Evidence::new(transaction.over, says));
             // Once a process has ended, another program may take its transactional id.

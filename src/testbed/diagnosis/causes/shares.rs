@@ -188,7 +188,7 @@ fn said_of_share(case: &Case<'_>, event: &Event) -> String {
             change: GroupChange::Settled { client, records, how, is_given_up },
             ..
         } => {
-            let end = if *is_given_up { ", and the limit of deliveries is reached" } else { "" };
+            let end = if *is_given_up { ", and the delivery limit is reached" } else { "" };
             format!("{client} no longer has {records}: {how}{end}")
         }
         EventKind::Client(ClientEvent::Acknowledged { partition, offsets, how, .. }) => {

@@ -48,7 +48,8 @@ pub(crate) fn why_it_counts(
         Some((event, _)) => {
             let node = &case.history.event(event).node;
             let name = transaction.name();
-            let says = format!("{node} committed {name}, whose program had not asked for it");
+            let says =
+                format!("{node} committed {name}, although its program had not requested that");
             (Cause::LateEnd, event, says)
         }
         None => (Cause::Unexplained, transaction.over, format!("{} was over", transaction.name())),
@@ -207,7 +208,7 @@ pub(super) fn why_outdated(
     // The other program may never have learnt that it had the id, because a third process took it.
     let transaction = case.transactions.at(node, error)?;
     let (event, reason) = decision(case, transaction, TransactionResult::Abort)?;
-    let says = format!("another program asked for transactional.id {id}");
+    let says = format!("another program requested transactional.id {id}");
     let is_replaced = reason == DecisionReason::Replaced && event < error;
     is_replaced.then(|| (Cause::Fenced, Evidence::new(event, says)))
 }
@@ -224,7 +225,7 @@ fn ended_before(case: &Case<'_>, node: &NodeName, error: EventId) -> Option<(Cau
             (Cause::TransactionTimeout, "its transaction was aborted after its timeout")
         }
         DecisionReason::Asked => {
-            (Cause::LateEnd, "a delayed request to end the transaction before ended this one")
+            (Cause::LateEnd, "a delayed EndTxn request for the previous transaction ended this one")
         }
         DecisionReason::Replaced => return None,
     };

@@ -51,7 +51,7 @@ pub(crate) fn said(case: &Case<'_>, event: &Event) -> String {
             let owned: Vec<_> = partitions.iter().map(ToString::to_string).collect();
             format!("{node} joined generation {generation} with [{}]", owned.join(", "))
         }
-        EventKind::Client(ClientEvent::Revoked { .. }) => format!("{node} gave up its partitions"),
+        EventKind::Client(ClientEvent::Revoked { .. }) => format!("{node} revoked its partitions"),
         EventKind::Client(ClientEvent::Lost { .. }) => format!("{node} lost its partitions"),
         EventKind::Client(ClientEvent::LeftGroup { reason }) => {
             format!("{node} left the group: {reason}")
@@ -79,7 +79,7 @@ pub(crate) fn said(case: &Case<'_>, event: &Event) -> String {
         }
         EventKind::Log { partition, change: LogChange::Damaged { base, last, .. } } => {
             let offsets = ranges(base.0..=last.0);
-            format!("bytes of {partition}@{offsets} were damaged on the disk of {node}")
+            format!("bytes of {partition}@{offsets} were corrupted on the disk of {node}")
         }
         EventKind::Client(ClientEvent::PositionSet { partition, offset, why }) => {
             said_position(case, event, partition, *offset, *why)
@@ -89,7 +89,7 @@ pub(crate) fn said(case: &Case<'_>, event: &Event) -> String {
             format!("{node} failed on {partition}@{offset}: {error}")
         }
         EventKind::Client(ClientEvent::Error { message, .. }) if is_stopped_by_damage(event) => {
-            format!("{node} could not read on: {message}")
+            format!("{node} could not continue reading: {message}")
         }
         EventKind::Client(ClientEvent::Error { name, message }) if &**name == PROGRAM_FAILED => {
             format!("{node} stopped: {message}")
@@ -104,7 +104,7 @@ pub(crate) fn said(case: &Case<'_>, event: &Event) -> String {
             format!("{node} {result} the transaction of {id}: {reason}")
         }
         EventKind::Transaction { transactional_id, change: MarkerRefused { partition, error } } => {
-            format!("{partition} did not take the marker of {transactional_id} after {error}")
+            format!("{partition} rejected the marker of {transactional_id} after {error}")
         }
         EventKind::Machine(MachineEvent::Fault { fault, what }) => fault.describe(what),
         EventKind::Machine(MachineEvent::Paused) => format!("{node} was paused"),

@@ -29,7 +29,7 @@ pub(super) fn commit_lost(case: &Case<'_>, anomaly: &CommitLost<'_>) -> Violatio
             format!("{node} started at {now}"),
             format!("{node} started {partition} at offset {now} ({why})"),
         ),
-        _ => (format!("{now} is left"), format!("the coordinator answers {now}")),
+        _ => (format!("{now} is left"), format!("the coordinator returns {now}")),
     };
     let what = format!("{group} committed offset {last} of {partition}, but {instead}");
     Violation::new("lost-commit", what, why_commit_lost(case, group, partition, accepted, event.id))
@@ -91,7 +91,7 @@ pub(super) fn revoked_late(all: &[RevokedLate<'_>]) -> Vec<Violation> {
             let what = format!("{owner} was given {partition} while {node} had it");
             Violation::new("two-owners", what, Cause::NotRevoked)
                 .because(assigned, format!("generation {generation} gave it to {owner}"))
-                .because(revoked.id, format!("{node} gave it up only then"))
+                .because(revoked.id, format!("{node} revoked it only then"))
         });
     }
     breaches.into_violations()

@@ -98,12 +98,12 @@ fn overtaken(
     let Logged { place: (partition, offset), id } = anomaly.late;
     let Logged { place: (_, before), id: first } = anomaly.overtaking;
     let original = original(id, cause);
-    let what = format!("{original} was sent before {first} and stands behind it in {partition}");
+    let what = format!("{original} was sent before {first} but follows it in {partition}");
     let sent = [&original, first].into_iter().chain((cause == Cause::Resent).then_some(id));
     let sent = sent.filter_map(|id| Some(Evidence::new(case.sent(id)?, format!("{id} was sent"))));
     let did = match cause {
-        Cause::OvertakenAfterRestart => "stopped before it had an answer",
-        _ => "sent a batch again",
+        Cause::OvertakenAfterRestart => "stopped before it received a response",
+        _ => "retried a batch",
     };
     let holds = format!("{partition} holds {first} at {before} and {id} at {offset}");
     Violation::new("reordered", what, cause)
@@ -123,7 +123,7 @@ pub(super) fn gaps(all: &[SequenceGap<'_>]) -> Vec<Violation> {
             Violation::new("gap", what, Cause::SequenceGap)
                 .because(sent, format!("{missing} was sent before {later}"))
                 .because(event, format!("{later} was acked at {place}"))
-                .because(given_up, format!("{missing} was given up, and is in no log"))
+                .because(given_up, format!("{missing} failed, and is in no log"))
                 .of([place])
         });
     }

@@ -15,8 +15,9 @@ use crate::causes::{why_it_counts, why_it_is_aborted, why_open, why_vanished};
 /// Returns the start of a transaction, and its outcome as its program knows it.
 fn evidence(transaction: &Transaction<'_>) -> impl Iterator<Item = Evidence> {
     let began = Evidence::new(transaction.begun, format!("{} began", transaction.name()));
-    let told =
-        transaction.told.map(|(end, it)| Evidence::new(end, format!("its program was told: {it}")));
+    let told = transaction
+        .told
+        .map(|(end, it)| Evidence::new(end, format!("the outcome reported to its program: {it}")));
     [began].into_iter().chain(told)
 }
 
@@ -32,7 +33,7 @@ fn of_transaction(
 }
 
 pub(super) fn with_failure(anomaly: &CommittedWithFailure<'_>) -> Violation {
-    let why = Evidence::new(anomaly.failed, "the client gave up one of its records");
+    let why = Evidence::new(anomaly.failed, "the send of one of its records failed");
     let what = ("lost-write", "was committed without one of its records");
     of_transaction(anomaly.transaction, what, &[], Reason::new(Cause::WrongOutcome, [why]))
 }
@@ -45,14 +46,14 @@ pub(super) fn torn(case: &Case<'_>, Torn { transaction, missing }: &Torn<'_>) ->
     };
     let what = match transaction.promise() {
         Promise::Committed => ("lost-write", "was committed, but these records are missing"),
-        _ => ("torn-transaction", "counts without these records"),
+        _ => ("torn-transaction", "is visible without these records"),
     };
     of_transaction(transaction, what, missing, reason)
 }
 
 pub(super) fn aborted_counts(case: &Case<'_>, anomaly: &AbortedCounts<'_>) -> Violation {
     let AbortedCounts { transaction, counted } = anomaly;
-    let what = ("aborted-read", "was not committed, but these records count");
+    let what = ("aborted-read", "was not committed, but these records are visible");
     of_transaction(transaction, what, counted, why_it_counts(case, transaction, counted[0]))
 }
 
@@ -103,8 +104,7 @@ pub(super) fn overtaken(case: &Case<'_>, all: &[TransactionOvertaken<'_>]) -> Ve
         breaches.add((partition, own.begun), second.clone(), || {
             let name = own.name();
             let other = later.name();
-            let what =
-                format!("{second} of {name} stands behind {first} of {other}, which began later");
+            let what = format!("{second} of {name} follows {first} of {other}, which began later");
             Violation::new("reordered", what, why_it_counts(case, own, (partition, offset)))
                 .of([second])
                 .because(own.begun, format!("{name} began"))
@@ -140,7 +140,7 @@ pub(super) fn stuck(case: &Case<'_>, anomaly: &StuckStableOffset<'_>) -> Violati
 
 pub(super) fn cycle(Cycle { transactions, by_reads }: &Cycle<'_>) -> Violation {
     let (anomaly, did) = match by_reads {
-        true => ("G1c", "got records of each other"),
+        true => ("G1c", "read each other's records"),
         false => ("G0", "wrote before each other"),
     };
     let names: Vec<_> = transactions.iter().map(|transaction| transaction.name()).collect();

@@ -31,7 +31,7 @@ pub(super) fn failed(
             )
             .because(given_up.sent, format!("{record} was sent"))
             .with(obstacle)
-            .because(given_up.event.id, format!("{producer} gave up with {error}"))
+            .because(given_up.event.id, format!("{producer} abandoned the send with {error}"))
         });
     });
 }
@@ -73,6 +73,6 @@ pub(super) fn aborted(
 
 pub(super) fn not_started(case: &Case<'_>, anomaly: &NotStarted<'_>) -> Violation {
     let NotStarted { event, error } = *anomaly;
-    let what = format!("{} could not start to send: {error}", event.node);
+    let what = format!("{} could not start sending: {error}", event.node);
     Violation::new("rejected-write", what, why_not_started(case, event, error))
 }

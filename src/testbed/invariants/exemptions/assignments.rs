@@ -114,7 +114,7 @@ fn never_handed_over(model: &Model<'_>, group: &str, partition: &TopicPartition)
     let (_, owner) = before.iter().find(|(it, _)| it == partition)?;
     let (returned, _) = returns.into_iter().rfind(|(_, id)| statics.get(owner) == Some(id))?;
     let why = [
-        Evidence::new(last.id, format!("{owner} had to give {partition} up, and to join again")),
+        Evidence::new(last.id, format!("{owner} had to revoke {partition} and rejoin")),
         Evidence::new(returned.id, "another process took its place, without a rebalance"),
     ];
     owners.iter().all(|(it, _)| it != partition).then_some(why)
@@ -159,7 +159,10 @@ fn told_to_late_heartbeat(model: &Model<'_>, group: &str, partition: &TopicParti
         }
         _ => None,
     })?;
-    let says = format!("{} gave {partition} to {member}, which never heard of that", given.node);
+    let says = format!(
+        "{} gave {partition} to {member}, which never received that assignment",
+        given.node
+    );
     (!has_learnt).then(|| [slowed, Evidence::new(given.id, says)])
 }
 

@@ -76,7 +76,7 @@ fn given_up_early(group: &GroupSetup, event: &Event, change: &GroupChange) -> Op
     let GroupChange::Settled { records, is_given_up: true, .. } = change else { return None };
     let limit = group.delivery_limit.filter(|limit| records.delivery < *limit)?;
     let what =
-        format!("{} gave up {records} after delivery {} of {limit}", event.node, records.delivery);
+        format!("{} archived {records} after delivery {} of {limit}", event.node, records.delivery);
     let violation = Violation::new("archived-early", &*what, Cause::WrongShareState);
     Some(violation.because(event.id, what).of([at(&records.partition, records.first)]))
 }
@@ -93,7 +93,7 @@ fn ended_otherwise<'a>(accepted: &mut Accepted<'a>, event: &'a Event) -> Option<
         .filter_map(|offset| Some((*offset, accepted.remove(&(node, partition, offset.0))?)));
     let (offset, by) = settled.last().filter(|_| *how == Settlement::Released)?;
     let place = at(partition, offset);
-    let what = format!("{node} released {place}, and its leader took it for accepted");
+    let what = format!("{node} released {place}, and its leader marked it as accepted");
     let violation = Violation::new("wrong-acknowledgement", what, Cause::WrongShareState)
         .because(by, format!("{place} counts as accepted"))
         .because(event.id, format!("{node} had released it"));

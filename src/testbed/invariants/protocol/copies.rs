@@ -116,7 +116,7 @@ fn young_marker_gone(
             && is_in_gap(batches, it.batch.base)
     })?;
     let place = at(partition, marker.batch.base);
-    let what = format!("{} lacks the marker at {place} before its time", found.node);
+    let what = format!("{} has removed the marker at {place} too early", found.node);
     let violation = Violation::new("lost-marker", &*what, Cause::RemovedByCompaction)
         .because(marker.event, format!("a marker was appended at {place}"));
     Some(violation.because(found.id, what).of([place]))

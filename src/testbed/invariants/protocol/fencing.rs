@@ -213,7 +213,7 @@ fn after_its_marker(
     }
     let name = transaction.name();
     let place = at(partition, late.batch.base);
-    let what = format!("{place} of {name} was appended behind its marker");
+    let what = format!("{place} of {name} was appended after its marker");
     let violation = Violation::new("late-write", what, Cause::LateAppend)
         .because(decided.id, format!("{} decided on {name}: {result}", decided.node))
         .because(marker.event, format!("its marker was appended at offset {}", marker.batch.base))
@@ -225,6 +225,7 @@ fn after_its_marker(
 pub(super) fn lifetime(transaction: &Transaction<'_>) -> impl Iterator<Item = Evidence> + use<> {
     let began = Evidence::new(transaction.begun, format!("{} began", transaction.name()));
     let told = transaction.told;
-    let told = told.map(|(end, it)| Evidence::new(end, format!("its program was told: {it}")));
+    let told = told
+        .map(|(end, it)| Evidence::new(end, format!("the outcome reported to its program: {it}")));
     [began].into_iter().chain(told)
 }

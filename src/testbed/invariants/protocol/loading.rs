@@ -91,7 +91,7 @@ fn reopened(
         last_batch(model, load, *producer).filter(|batch| batch.marker().is_some())
     })?;
     let what = format!(
-        "{} takes a transaction with offsets of {group} for open, which has ended",
+        "{} loaded a transaction with offsets of {group} as open, although it has ended",
         load.node
     );
     let violation = Violation::new("hanging-transaction", &*what, Cause::TransactionNotEnded)

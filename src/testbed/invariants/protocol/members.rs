@@ -60,10 +60,11 @@ fn kept_partition(model: &Model<'_>, group: &str) -> Option<Violation> {
                     && event.node == *member
             });
             if let Some(joined) = joined {
-                let what = format!("{member} kept {partition} while it was no member of {group}");
+                let what =
+                    format!("{member} kept {partition} while it was not a member of {group}");
                 let violation = Violation::new("two-owners", what, Cause::NotRevoked)
-                    .because(left.id, format!("{member} learnt that it is no member"))
-                    .because(joined.id, format!("{member} joined, and had not given it up"));
+                    .because(left.id, format!("{member} learnt that it is not a member"))
+                    .because(joined.id, format!("{member} rejoined without having revoked it"));
                 return Some(violation.of([at(partition, Offset(0))]));
             }
         }

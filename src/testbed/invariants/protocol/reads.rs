@@ -246,7 +246,7 @@ impl<'a> Reads<'_, 'a> {
             && self.is_as_at_the_end(partition, event.id);
         is_false.then(|| {
             let place = at(partition, cursor);
-            let what = format!("{node} gave up its position {place}, which is in the log");
+            let what = format!("{node} reset its position {place}, which is in the log");
             Violation::new("false-reset", what, Cause::SpuriousReset)
                 .because(since, format!("{node} was at {place}"))
                 .because(event.id, format!("{node} went to offset {offset} ({why})"))

@@ -226,7 +226,7 @@ impl<'a> Responses<'a> {
                     );
                     let violation =
                         Violation::new("early-response", &*what, Cause::AcknowledgedEarly)
-                            .because(asked, format!("{node} asked for another ISR"))
+                            .because(asked, format!("{node} requested an ISR change"))
                             .because(event.id, what);
                     findings.add(None, violation.of([at(partition, Offset(0))]));
                 }
@@ -280,9 +280,9 @@ impl<'a> Responses<'a> {
                 // The sends of an aborted transaction fail even if their records are in the log.
                 if model.fates.counts(partition, record.offset) {
                     let place = at(partition, record.offset);
-                    let what = format!("{id} has failed for certain, and is at {place}");
+                    let what = format!("{id} definitely failed, but is at {place}");
                     let violation = Violation::new("failed-write", what, Cause::WrongSendResult)
-                        .because(*failed, format!("the program was told that {id} is not written"))
+                        .because(*failed, format!("the client reported that {id} is not written"))
                         .because(log.event, format!("the log holds it at {place}"));
                     findings
                         .add(None, violation.of([place]))
@@ -302,9 +302,9 @@ fn outdated_isr(
     asked: EventId,
     epoch: i32,
 ) -> Violation {
-    let what = format!("the controller took an outdated request for another ISR of {partition}");
+    let what = format!("the controller accepted a stale ISR change for {partition}");
     Violation::new("outdated-isr", &*what, Cause::NotFenced)
-        .because(asked, format!("{} asked in partition epoch {epoch}", answer.node))
+        .because(asked, format!("{} sent the request in partition epoch {epoch}", answer.node))
         .because(answer.id, what)
         .of([at(partition, Offset(0))])
 }

@@ -123,7 +123,7 @@ fn stuck_producer(model: &Model<'_>, producer: &str) -> Option<Violation> {
     let violation = Violation::new("stuck-send", what, Cause::SendStuck)
         .because(last.event, format!("{} was acked", last.record))
         .because(calm.id, "the cluster has healed")
-        .because(failed.id, "one record after the other expires unsent");
+        .because(failed.id, "consecutive records expire unsent");
     let is_there =
         !model.incarnations.last(partition).is_deleted() && !model.is_leaderless(partition);
     is_there.then(|| violation.of([at(partition, last.offset)]))
@@ -222,7 +222,7 @@ fn without_owner(
         };
         if had_it == Some(true) {
             since = event.id;
-            says = format!("{node} stopped to read {partition}");
+            says = format!("{node} stopped reading {partition}");
         }
     }
     if model.incarnations.last(partition).is_deleted()

@@ -66,7 +66,7 @@ pub fn deleted_too_early(model: &Model<'_>, of: impl Fn(&Acked<'_>) -> bool) -> 
                 Cause::DeletedEarly,
             )
             .because(acked.event, says)
-            .because(deletion, format!("{by} on {node} deleted it before its time"))
+            .because(deletion, format!("{by} on {node} deleted it too early"))
             .of([place])
         });
     }
@@ -169,7 +169,7 @@ fn why_gone(model: &Model<'_>, log: &FinalLog<'_>, acked: &Acked<'_>) -> Option<
             Some((Cause::RemovedByCompaction, Evidence::new(cleaning.id, says)))
         }
         (None, Some(duplicate)) => {
-            let says = format!("{} took its batch for a retry", duplicate.node);
+            let says = format!("{} treated its batch as a retry", duplicate.node);
             Some((Cause::FalseDuplicate, Evidence::new(duplicate.id, says)))
         }
         (None, None) => None,

@@ -71,7 +71,7 @@ impl Partition<'_> {
         let known = followed.epoch;
         let follows =
             format!("{node} follows {leader} in epoch {known}, and does not know a later one");
-        let takes = format!("{node} takes a record of epoch {epoch} at {offset}, behind its own");
+        let takes = format!("{node} takes a record of epoch {epoch} at {offset}, after its own");
         let mut why =
             vec![Evidence::new(followed.event, follows), Evidence::new(taken.event, takes)];
         let cut = self.truncation(leader, own.batch.last, own.event, taken.event);
@@ -94,7 +94,7 @@ impl Partition<'_> {
         let mut why = vec![Evidence::new(followed.event, says)];
         why.extend(self.taken_behind(divergence).map(|(_, taken)| {
             let says =
-                format!("{node} takes {leader}'s record at {}, behind its own", taken.batch.base);
+                format!("{node} takes {leader}'s record at {}, after its own", taken.batch.base);
             Evidence::new(taken.event, says)
         }));
         Some((Cause::NotTruncated, why))

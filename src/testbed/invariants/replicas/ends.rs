@@ -452,8 +452,7 @@ impl<'a> Partition<'a> {
             }
         }
         let member = unasked.filter(|_| !is_elected)?;
-        let what =
-            format!("{member} joins the ISR of {}, and no leader has asked for that", self.id);
+        let what = format!("{member} joins the ISR of {}, and no leader requested that", self.id);
         Some(Seen::new(Invariant::IsrByLeader, what.clone(), vec![Evidence::new(event.id, what)]))
     }
 

@@ -128,8 +128,8 @@ impl Partition<'_> {
                 }
                 let says = match loss.cause {
                     Cause::UncleanElection => "a replica that may lack records was elected",
-                    Cause::LyingDisk => "a disk began to say it had synced when it had not",
-                    Cause::DamagedLog => "bytes of the log were damaged",
+                    Cause::LyingDisk => "a disk began to acknowledge syncs without performing them",
+                    Cause::DamagedLog => "bytes of the log were corrupted",
                     Cause::WipedDisk => "a disk was wiped",
                     _ => "power was lost",
                 };

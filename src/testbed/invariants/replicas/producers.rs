@@ -57,7 +57,7 @@ impl Partition<'_> {
             .or_else(|| replay.forgotten_transaction(state.producers))
             .or_else(|| replay.other_aborts(state.aborted))?;
         let what = format!("in {} {} {says}", self.id, event.node);
-        let batch = batch.map(|batch| Evidence::new(batch, "this batch came into its log"));
+        let batch = batch.map(|batch| Evidence::new(batch, "this batch was appended to its log"));
         let why = batch.into_iter().chain([Evidence::new(event.id, what.clone())]).collect();
         Some(Seen::new(Invariant::ProducersFollowLog, what, why))
     }

@@ -40,7 +40,7 @@ pub fn lost_by_election(
     if let Some(Loss { event, cause }) = lost_by {
         let what = match cause {
             Cause::WipedDisk => "'s disk was wiped",
-            Cause::LyingDisk => "'s disk began to say it had synced when it had not",
+            Cause::LyingDisk => "'s disk began to acknowledge syncs without performing them",
             _ => " lost power, and records with it",
         };
         why.push(Evidence::new(event, format!("{}{what}", takeover.leader)));
