@@ -1,4 +1,11 @@
 //! Formats the subject of a certificate, such as `CN=alice,O=example` (RFC 2253, Java's `X500Principal.getName`).
+//!
+//! The result is the principal that ACLs and `super.users` name, so it must match Java's character for character.
+//! `x509-cert` does not (it has more keywords, and leaves `=` unescaped), and its parser, `der`, rejects names that
+//! Java accepts, such as those with a `UniversalString` or an object identifier derived from a UUID.
+//!
+//! Departure from Java 17, which garbles a `BMPString` and any value that is not valid UTF-8: these are written in
+//! hexadecimal, so that different subjects remain different principals.
 
 use std::fmt::Write;
 
@@ -20,7 +27,9 @@ const SET: u8 = 0x31;
 const OBJECT_IDENTIFIER: u8 = 0x06;
 const UTF8_STRING: u8 = 0x0c;
 const PRINTABLE_STRING: u8 = 0x13;
+const TELETEX_STRING: u8 = 0x14;
 const IA5_STRING: u8 = 0x16;
+const GENERAL_STRING: u8 = 0x1b;
 
 /// Formats a DER-encoded name, with or without its outer SEQUENCE. Returns `None` if it is malformed.
 pub(crate) fn to_text(name: &[u8]) -> Option<String> {
@@ -48,7 +57,9 @@ fn attribute(mut pair: &[u8]) -> Option<String> {
     let value = take(&mut pair, tag)?;
     let keyword = KEYWORDS.iter().find(|(known, _)| *known == id).map(|(_, keyword)| *keyword);
     let text = match tag {
-        UTF8_STRING | PRINTABLE_STRING | IA5_STRING => str::from_utf8(value.content).ok(),
+        UTF8_STRING | PRINTABLE_STRING | TELETEX_STRING | IA5_STRING | GENERAL_STRING => {
+            str::from_utf8(value.content).ok()
+        }
         _ => None,
     };
     Some(match (keyword, text) {
@@ -92,9 +103,10 @@ fn take<'a>(input: &mut &'a [u8], tag: u8) -> Option<Element<'a>> {
 /// Formats an object identifier in dotted notation, such as `1.2.840`.
 fn dotted(id: &[u8]) -> Option<String> {
     let mut numbers = Vec::new();
-    let mut number = 0_u64;
+    // The arc that follows 2.25 is a UUID.
+    let mut number = 0_u128;
     for byte in id {
-        number = number.checked_mul(128)? | u64::from(byte & 0x7f);
+        number = number.checked_mul(128)? | u128::from(byte & 0x7f);
         if byte & 0x80 == 0 {
             numbers.push(number);
             number = 0;
@@ -106,14 +118,18 @@ fn dotted(id: &[u8]) -> Option<String> {
     Some(format!("{root}.{}{}", first - 40 * root, others.collect::<String>()))
 }
 
+/// Escapes a value as Java does, which goes beyond RFC 2253: every `=` and `#`, and all padding at either end.
 fn escaped(text: &str) -> String {
+    const PADDING: [char; 2] = [' ', '\r'];
+    let start = text.len() - text.trim_start_matches(PADDING).len();
+    let unpadded = start..text.trim_end_matches(PADDING).len();
     let mut escaped = String::new();
     for (at, letter) in text.char_indices() {
-        let is_edge = at == 0 || at + letter.len_utf8() == text.len();
-        if matches!(letter, ',' | '+' | '"' | '\\' | '<' | '>' | ';')
-            || (letter == ' ' && is_edge)
-            || (letter == '#' && at == 0)
-        {
+        if letter == '\0' {
+            escaped.push_str(r"\00");
+            continue;
+        }
+        if r#",=+<>#;"\"#.contains(letter) || !unpadded.contains(&at) {
             escaped.push('\\');
         }
         escaped.push(letter);
@@ -147,5 +163,33 @@ mod tests {
             to_text(&name[..end]);
         }
         assert_eq!(to_text(&name[1..]), None);
+    }
+
+    fn common_name(tag: u8, value: &[u8]) -> String {
+        let pair = [element(0x06, &[0x55, 4, 3]), element(tag, value)].concat();
+        to_text(&element(0x31, &element(0x30, &pair))).unwrap()
+    }
+
+    /// The expected values are the output of OpenJDK 17.
+    #[test]
+    fn unusual_values_are_written_as_java_does() {
+        assert_eq!(common_name(0x0c, b"a=b"), r"CN=a\=b");
+        assert_eq!(common_name(0x0c, b"a#b"), r"CN=a\#b");
+        assert_eq!(common_name(0x0c, b"  a  "), r"CN=\ \ a\ \ ");
+        assert_eq!(common_name(0x0c, b"   "), r"CN=\ \ \ ");
+        assert_eq!(common_name(0x0c, b"\ra\r"), "CN=\\\ra\\\r");
+        assert_eq!(common_name(0x0c, b"a\0b"), r"CN=a\00b");
+        assert_eq!(common_name(0x14, b"abc"), "CN=abc");
+        assert_eq!(common_name(0x1b, b"abc"), "CN=abc");
+        assert_eq!(common_name(0x1c, b"\0\0\0a"), "CN=#1c0400000061");
+        let uuid = [&[0x69][..], &[0x81; 17], &[1]].concat();
+        let expected = "2.25.669847178978225321778296471322378369=#0c0178";
+        assert_eq!(to_text(&part(&uuid, "x")).unwrap(), expected);
+    }
+
+    #[test]
+    fn values_that_java_garbles_are_written_in_hexadecimal() {
+        assert_eq!(common_name(0x0c, b"\xff"), "CN=#0c01ff");
+        assert_eq!(common_name(0x1e, b"\0a"), "CN=#1e020061");
     }
 }
