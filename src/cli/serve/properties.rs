@@ -1,4 +1,7 @@
 //! Files of settings, as Java's `Properties` reads them.
+//!
+//! The `java-properties` crate is not used: it rejects the surrogate pairs that Java writes, and would add
+//! `encoding_rs` and all of `regex`'s default features to the build.
 
 /// Returns the pairs of a file, in their order.
 pub(super) fn read(text: &str) -> Vec<(String, String)> {
@@ -33,27 +36,29 @@ fn pair(line: &str) -> (String, String) {
 }
 
 fn unescape(text: &str) -> String {
+    // A `\u` escape is a UTF-16 code unit, so one character may take two.
     let mut letters = text.chars();
-    let mut plain = String::new();
-    while let Some(letter) = letters.next() {
-        if letter != '\\' {
-            plain.push(letter);
-            continue;
+    let mut plain = Vec::new();
+    while let Some(mut letter) = letters.next() {
+        if letter == '\\' {
+            letter = match letters.next() {
+                Some('f') => '\x0c',
+                Some('n') => '\n',
+                Some('r') => '\r',
+                Some('t') => '\t',
+                Some('u') => {
+                    let code: String = letters.by_ref().take(4).collect();
+                    let code = u16::from_str_radix(&code, 16);
+                    plain.push(code.unwrap_or(char::REPLACEMENT_CHARACTER as u16));
+                    continue;
+                }
+                Some(other) => other,
+                None => break,
+            };
         }
-        match letters.next() {
-            Some('n') => plain.push('\n'),
-            Some('r') => plain.push('\r'),
-            Some('t') => plain.push('\t'),
-            Some('u') => {
-                let code: String = letters.by_ref().take(4).collect();
-                let code = u32::from_str_radix(&code, 16).ok();
-                plain.push(code.and_then(char::from_u32).unwrap_or(char::REPLACEMENT_CHARACTER));
-            }
-            Some(other) => plain.push(other),
-            None => {}
-        }
+        plain.extend_from_slice(letter.encode_utf16(&mut [0; 2]));
     }
-    plain
+    String::from_utf16_lossy(&plain)
 }
 
 #[cfg(test)]
@@ -68,5 +73,11 @@ mod tests {
         let expected =
             ["a|1 ", "b|x=y", "c|d ef", "key|-----BEGIN-----\nAB==\n", "u|A\\", "empty|"];
         assert_eq!(pairs, expected);
+    }
+
+    #[test]
+    fn form_feeds_and_surrogate_pairs_are_unescaped() {
+        assert_eq!(read(r"f=a\fb")[0].1, "a\x0cb");
+        assert_eq!(read(r"s=\ud83d\ude00")[0].1, "\u{1f600}");
     }
 }
