@@ -4,6 +4,10 @@
 //! instantiation compiles in a tenth of the time; `BTreeMap` used to take a third of the build. Insertion is O(n), so
 //! use `BTreeMap` for a map that receives thousands of keys one by one in arbitrary order, especially if an untrusted
 //! client chooses them. `collect` is O(n log n) and fine at any size.
+//!
+//! The existing crates do not fit: `litemap` has no set, `range` or `split_off`, `sorted_vector_map` always depends on
+//! `quickcheck` and `itertools`, and both instantiate the standard sort for each type that is collected, which is slow
+//! to compile.
 
 use std::{
     borrow::Borrow,

@@ -1,4 +1,7 @@
 //! Assigns IP addresses to machines and resolves their host names over DNS.
+//!
+//! The `simple-dns` crate is not used: it cannot parse a query for a record type that it does not know (such as TLSA or
+//! URI), so the program would time out instead of receiving an empty response.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 

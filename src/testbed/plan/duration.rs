@@ -1,4 +1,7 @@
 //! Durations as written in files (`20ms`, `1.5s`, `5m`), and ranges of them (`1ms..4ms`).
+//!
+//! The `humantime` crate is not used: it prints `90s` as `1m 30s`, and reads the typos `5M` and `1 5s` as five months
+//! and 15 seconds.
 
 use std::{fmt, str::FromStr, time::Duration};
 
