@@ -1,4 +1,4 @@
-//! All policies as one value, and the description of one policy.
+//! The combined policies of a cluster and its clients, and the description of one switch.
 
 use std::collections::BTreeMap;
 
@@ -10,9 +10,10 @@ use retrial_raft::QuorumPolicies;
 use retrial_replica::ReplicaPolicy;
 use serde::{Deserialize, Serialize};
 
-/// The choices of a cluster and its clients where Kafka's behaviour has changed; by default the present behaviour.
+/// The historical bugs, and other release-specific behaviour, that a cluster and its clients exhibit. The default
+/// enables none of them.
 ///
-/// In a file it is one flat table of the differences from the default: `truncation = "high-watermark"`.
+/// It is serialised as a flat table of the differences from the default: `truncation = "high-watermark"`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(try_from = "BTreeMap<String, String>", into = "BTreeMap<String, String>")]
 #[allow(missing_docs)]
@@ -27,14 +28,14 @@ pub struct Behaviour {
     pub consumer: ConsumerPolicy,
 }
 
-/// A behaviour that Kafka has changed.
+/// One key of `[historical-bugs]`: a behaviour that differs between releases of Kafka or of a client library.
 #[derive(Debug)]
 pub struct Switch {
-    /// The key in a file.
+    /// The key in a scenario file.
     pub key: &'static str,
-    /// One sentence on what it decides.
+    /// One sentence on what the switch controls.
     pub meaning: &'static str,
-    /// The default first.
+    /// Its values, with the default first.
     pub choices: &'static [Choice],
     pub(super) is: fn(&Behaviour, &'static str) -> bool,
     pub(super) set: fn(&mut Behaviour, &'static str),
@@ -43,26 +44,26 @@ pub struct Switch {
 /// One value of a switch.
 #[derive(PartialEq, Eq, Debug)]
 pub struct Choice {
-    /// The name in a file.
+    /// The value in a scenario file.
     pub name: &'static str,
-    /// The Kafka versions with this behaviour: `since 2.7`, `before 0.11`.
+    /// The releases that behave this way: `since 2.7`, `before 0.11`.
     pub versions: &'static str,
-    /// One or two sentences on its effect; for an earlier behaviour, also what goes wrong.
+    /// What it does and, for a bug, what goes wrong.
     pub effect: &'static str,
 }
 
 impl Switch {
-    /// Returns the choice that applies unless a file sets another: Kafka 4.1's behaviour, or a stricter one.
+    /// Returns the default value, which is the behaviour of Kafka 4.1 or a stricter one.
     pub fn default(&self) -> &'static Choice {
         &self.choices[0]
     }
 
-    /// Returns the choice with this name.
+    /// Returns the value with this name.
     pub fn choice(&self, name: &str) -> Option<&'static Choice> {
         self.choices.iter().find(|choice| choice.name == name)
     }
 
-    /// Returns the choice in `behaviour`.
+    /// Returns the value that `behaviour` has selected.
     pub fn chosen(&self, behaviour: &Behaviour) -> &'static Choice {
         let chosen = self.choices.iter().find(|choice| (self.is)(behaviour, choice.name));
         chosen.expect("every value of a policy has a choice in the table")

@@ -1,4 +1,4 @@
-//! The keys and values of a behaviour in a file.
+//! Converts between the policies and their keys and values in scenario files.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +7,10 @@ use super::{
     table::SWITCHES,
 };
 
-/// Why a key or a value in a file names no behaviour.
+/// An unknown key or value in `[historical-bugs]`.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum BehaviourError {
-    #[error("no behaviour is called `{0}`")]
+    #[error("unknown historical bug `{0}`")]
     UnknownKey(String),
     #[error("`{key}` cannot be `{value}`, allowed: {}", names(.allowed))]
     UnknownValue { key: &'static str, value: String, allowed: &'static [Choice] },
@@ -20,7 +20,8 @@ fn names(choices: &[Choice]) -> String {
     choices.iter().map(|choice| choice.name).collect::<Vec<_>>().join(", ")
 }
 
-/// Returns all switches: replicas, quorum, controller, logs, transactions, producers.
+/// Returns all switches, grouped by component: replicas, quorum, controller, logs, transactions, producers, groups and
+/// consumers.
 pub fn switches() -> &'static [Switch] {
     SWITCHES
 }
@@ -31,7 +32,7 @@ pub fn find(key: &str) -> Option<&'static Switch> {
 }
 
 impl Behaviour {
-    /// Sets one choice by its names in a file.
+    /// Sets one switch from its key and value in a scenario file.
     pub fn set(&mut self, key: &str, value: &str) -> Result<(), BehaviourError> {
         let switch = find(key).ok_or_else(|| BehaviourError::UnknownKey(key.to_owned()))?;
         let choice = switch.choice(value).ok_or_else(|| BehaviourError::UnknownValue {
@@ -43,7 +44,7 @@ impl Behaviour {
         Ok(())
     }
 
-    /// Returns the choices that differ from the default, in the list's order.
+    /// Returns the switches that differ from their default, in table order.
     pub fn changed(&self) -> impl Iterator<Item = (&'static Switch, &'static Choice)> {
         let chosen = switches().iter().map(|switch| (switch, switch.chosen(self)));
         chosen.filter(|(switch, choice)| *choice != switch.default())

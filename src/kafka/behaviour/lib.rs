@@ -1,8 +1,15 @@
-//! Behaviours of earlier and later Kafka releases that can be chosen here, in one list with names for files.
+//! The historical bugs that a scenario can bring back with `[historical-bugs]`, and other behaviour that differs
+//! between Kafka releases.
 //!
-//! The choices themselves are enums next to the code that reads them, such as `ReplicaPolicy`. [`Behaviour`] has one of
-//! each. [`switches`] describes each one: its key in a file, its values and their consequences. The scenario loader,
-//! `retrial explain` and the documentation read that list (`table.rs`).
+//! Each one is an enum next to the code that it affects, grouped into policies such as `ReplicaPolicy`. This crate
+//! combines the policies into [`Behaviour`] and gives them names. The scenario loader, `retrial explain` and the
+//! reference all read the same list, [`switches`].
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `behaviour` | [`Behaviour`], and [`Switch`], which describes one key |
+//! | `table` | every key with its values, releases, KIP or JIRA issue, and consequences |
+//! | `file` | conversion to and from the keys and values of scenario files |
 
 mod behaviour;
 mod file;

@@ -1,4 +1,4 @@
-//! The list and the policies agree.
+//! Tests that the table of switches matches the policy types.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::{Behaviour, BehaviourError, behaviour::Choice, find, switches};
 
-/// Returns the keys and default values that a policy's own type writes.
+/// Returns the keys and default values that a policy type serialises to.
 fn written(policy: impl Serialize) -> BTreeMap<String, String> {
     let table = toml::Table::try_from(policy).unwrap();
     let text = |value: toml::Value| value.as_str().unwrap().to_owned();
@@ -35,7 +35,7 @@ fn the_list_has_every_policy_and_its_default_first() {
     assert_eq!(switches().len(), count, "no key is listed twice");
 }
 
-/// Returns a policy's valid values, from its error for an invalid one.
+/// Returns a policy's valid values, parsed from serde's error for an invalid one.
 fn known_values<T: serde::de::DeserializeOwned>(_: T) -> BTreeSet<String> {
     let error = toml::Value::String("?".into()).try_into::<T>().err().unwrap().to_string();
     error.split('`').skip(3).step_by(2).map(str::to_owned).collect()

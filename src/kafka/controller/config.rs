@@ -44,7 +44,7 @@ pub enum BrokerEpochCheck {
 #[serde(rename_all = "kebab-case")]
 pub enum StaleBrokerEpoch {
     /// It keeps sending heartbeats with its old epoch forever. Every release.
-    AsksOn,
+    KeepsOldEpoch,
     /// The broker registers again, and gets a new epoch.
     #[default]
     RegistersAgain,

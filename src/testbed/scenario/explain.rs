@@ -75,7 +75,8 @@ fn under_new_spelling(all: &[Explanation], name: &str) -> Vec<String> {
             name.split('.').map(|part| if part == renamed.old { renamed.new } else { part });
         let respelt = parts.collect::<Vec<_>>().join(".");
         // Campaigns and plain values have no entry, and an unrelated name may be spelt like them.
-        let has_entry = !matches!(renamed.kind, NameKind::Campaign | NameKind::End);
+        let has_entry =
+            !matches!(renamed.kind, NameKind::Campaign | NameKind::End | NameKind::BugValue(_));
         let meant: Vec<_> = meanings(all, &respelt).filter(|_| has_entry).collect();
         if name == renamed.old || !meant.is_empty() {
             texts.push(format!("{renamed}.\n"));

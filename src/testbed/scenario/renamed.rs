@@ -30,6 +30,8 @@ pub enum NameKind {
     ServiceKey,
     /// A key of a step with this action.
     StepKey(&'static str),
+    /// A value of this key of `[historical-bugs]`.
+    BugValue(&'static str),
     /// A value of `run.end`.
     End,
     /// The action of a step, or a fault of `[chaos]`.
@@ -69,6 +71,19 @@ pub const RENAMED: &[Renamed] = renamed! {
     }
     NameKind::StepKey("lose-packets") => {
         "share" => "probability",
+    }
+    NameKind::BugValue("stale-broker-epoch") => {
+        "asks-on" => "keeps-old-epoch",
+    }
+    NameKind::BugValue("renumbered-batches") => {
+        "of-the-partition" => "affected-partition",
+        "of-all-partitions" => "all-partitions",
+    }
+    NameKind::BugValue("transaction-protocol") => {
+        "of-the-cluster" => "cluster-version",
+    }
+    NameKind::BugValue("late-stored-offsets") => {
+        "refused" => "rejected",
     }
     NameKind::End => {
         "quiet" => "quiescent",
@@ -151,6 +166,9 @@ impl NameKind {
 
     /// True if the value at `path`, or each element of the list there, is a name of this kind.
     fn is_value_at(self, path: &[&str]) -> bool {
+        if let NameKind::BugValue(key) = self {
+            return path == ["historical-bugs", key];
+        }
         matches!(
             (self, path),
             (NameKind::End, ["run", "end"])
@@ -171,6 +189,7 @@ impl fmt::Display for NameKind {
             NameKind::ControllersKey => "key of cluster.controllers",
             NameKind::ServiceKey => "key of [services.NAME]",
             NameKind::StepKey(action) => return write!(f, "key of a {action} step"),
+            NameKind::BugValue(key) => return write!(f, "value of historical-bugs.{key}"),
             NameKind::End => "value of run.end",
             NameKind::Action => "action",
             NameKind::Event => "event",

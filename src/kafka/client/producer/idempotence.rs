@@ -345,7 +345,7 @@ impl Idempotence {
         let epoch = ProducerEpoch(current.epoch.0 + i16::from(own_epoch));
         let identity = ProducerIdAndEpoch { id: current.id, epoch };
         self.identity = Some(identity);
-        if self.renumbered == RenumberedBatches::OfAllPartitions {
+        if self.renumbered == RenumberedBatches::AllPartitions {
             self.to_rewrite.extend(self.partitions.keys().cloned());
         }
         let partitions: Vec<TopicPartition> =

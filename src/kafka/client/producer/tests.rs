@@ -277,7 +277,7 @@ impl Rig {
 }
 
 fn idempotent() -> Rig {
-    Rig::new(EpochOwner::Producer, RenumberedBatches::OfThePartition)
+    Rig::new(EpochOwner::Producer, RenumberedBatches::AffectedPartition)
 }
 
 proptest! {
@@ -355,7 +355,7 @@ fn an_epoch_bump_renumbers_queued_batches_from_0() {
 /// The transaction has failed, but it can only be aborted promptly if its other batches are accepted.
 #[test]
 fn later_batches_of_a_transaction_move_up_when_one_is_refused() {
-    let mut rig = Rig::new(EpochOwner::Coordinator, RenumberedBatches::OfThePartition);
+    let mut rig = Rig::new(EpochOwner::Coordinator, RenumberedBatches::AffectedPartition);
     rig.send_records(60);
     let sent: Vec<_> = rig.wire.iter().map(|(sent, _)| (sent.id, sent.count)).collect();
     assert!(sent.len() >= 4, "several batches are in flight");
@@ -399,6 +399,6 @@ fn numbers_in_another_partition(renumbered: RenumberedBatches) -> (i16, i32) {
 
 #[test]
 fn a_gap_in_one_partition_changes_the_numbers_of_others_only_as_in_librdkafka() {
-    assert_eq!(numbers_in_another_partition(RenumberedBatches::OfThePartition), (0, 0));
-    assert_eq!(numbers_in_another_partition(RenumberedBatches::OfAllPartitions), (1, 0));
+    assert_eq!(numbers_in_another_partition(RenumberedBatches::AffectedPartition), (0, 0));
+    assert_eq!(numbers_in_another_partition(RenumberedBatches::AllPartitions), (1, 0));
 }

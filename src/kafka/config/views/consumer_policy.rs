@@ -30,7 +30,7 @@ pub enum OwnedPartitions {
 pub enum LateStoredOffsets {
     /// The client rejects it.
     #[default]
-    Refused,
+    Rejected,
     /// The client commits it if the partition is assigned again, as librdkafka did before 1.9.
     Kept,
 }

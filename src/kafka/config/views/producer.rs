@@ -60,9 +60,9 @@ pub enum InFlightLimit {
 pub enum RenumberedBatches {
     /// Only those of the partition with the gap. The others keep theirs, so their leaders can still deduplicate them.
     #[default]
-    OfThePartition,
+    AffectedPartition,
     /// Those of all partitions, as in librdkafka (confluentinc/librdkafka#4953).
-    OfAllPartitions,
+    AllPartitions,
 }
 
 /// The protocol of a producer's transactions.
@@ -71,7 +71,7 @@ pub enum RenumberedBatches {
 pub enum TransactionProtocol {
     /// The cluster's feature `transaction.version` decides.
     #[default]
-    OfTheCluster,
+    ClusterVersion,
     /// Always version 1, as in all clients before Kafka 4.0 (KIP-890).
     V1,
 }

@@ -20,6 +20,10 @@ step = [
 
 [<behaviour|historical-bugs>]
 truncation = "high-watermark"
+stale-broker-epoch = "<asks-on|keeps-old-epoch>"
+renumbered-batches = "<of-all-partitions|all-partitions>"
+transaction-protocol = "<of-the-cluster|cluster-version>"
+late-stored-offsets = "<refused|rejected>"
 
 [topics.orders]
 
@@ -52,7 +56,7 @@ cause = "<answer-lost|response-lost>"
 [[variant]]
 id = "other"
 unset = ["<behaviour|historical-bugs>.truncation", "services.payments.<takes|latency>"]
-set.<behaviour|historical-bugs>.pre-vote = "off"
+set.<behaviour|historical-bugs>.renumbered-batches = "<of-the-partition|affected-partition>"
 add.services.mail.<answer|body> = "sent"
 step = [{ at = "3s", do = "<sever|network-partition>", links = "all" }]
 

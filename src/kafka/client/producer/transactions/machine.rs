@@ -241,8 +241,8 @@ impl Transactions {
             }
         };
         self.protocol = match wanted {
-            TransactionProtocol::OfTheCluster if has_v2 => Protocol::V2,
-            TransactionProtocol::OfTheCluster | TransactionProtocol::V1 => Protocol::V1,
+            TransactionProtocol::ClusterVersion if has_v2 => Protocol::V2,
+            TransactionProtocol::ClusterVersion | TransactionProtocol::V1 => Protocol::V1,
         };
         (before, self.protocol) == (Protocol::V1, Protocol::V2)
     }
